@@ -1,5 +1,5 @@
-//! Says which runs in a `ListRunsResponse` were cancelled. `RunRow` cannot get another field, so this is metadata of
-//! the response: one bit for each row. Services before 0.8 do not send it.
+//! Says which runs in a `ListRunsResponse` were cancelled. Services of release 0.8 send and expect this as metadata
+//! of the response: one bit for each row.
 
 use tonic::metadata::{MetadataMap, MetadataValue};
 
@@ -11,14 +11,12 @@ pub struct CancelledRuns(Vec<u8>);
 
 impl CancelledRuns {
     /// Takes one value for each row.
-    #[must_use]
     pub fn new(rows: &[bool]) -> Self {
         let byte = |bits: &[bool]| bits.iter().rfold(0, |byte, bit| byte << 1 | u8::from(*bit));
         Self(rows.chunks(8).map(byte).collect())
     }
 
     /// Reads the metadata of a response.
-    #[must_use]
     pub fn read(metadata: &MetadataMap) -> Self {
         let bytes = metadata.get_bin(KEY).and_then(|value| value.to_bytes().ok());
         Self(bytes.unwrap_or_default().to_vec())
@@ -30,7 +28,6 @@ impl CancelledRuns {
     }
 
     /// Whether the run in this row was cancelled.
-    #[must_use]
     pub fn contains(&self, row: usize) -> bool {
         self.0.get(row / 8).is_some_and(|byte| byte >> (row % 8) & 1 == 1)
     }

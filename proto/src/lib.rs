@@ -4,14 +4,10 @@
 //! from them. That code is checked in, so that builds need no protobuf compiler. Conversions check only that a message
 //! is well-formed, and their errors name the offending field.
 
-#[doc(hidden)]
 pub mod cancelled_runs;
-mod compat;
 mod convert;
 
 pub use convert::{WireError, WireErrorKind};
-
-pub use crate::compat::root_names::*;
 
 /// Messages and services of the coordinator.
 pub mod coordinator {
@@ -34,7 +30,6 @@ pub mod aggregator {
 }
 
 /// The service through which a worker reads the spec reports of other workers from the aggregator.
-#[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
 #[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
 pub mod reports {
@@ -42,7 +37,6 @@ pub mod reports {
 }
 
 /// The service through which operators back up and restore the aggregators.
-#[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
 #[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
 pub mod backups {
@@ -50,7 +44,6 @@ pub mod backups {
 }
 
 /// The service for progress reports of running specs.
-#[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
 #[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
 pub mod progress {
@@ -58,7 +51,6 @@ pub mod progress {
 }
 
 /// The service that says which clusters have workers.
-#[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
 #[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
 pub mod workers {
@@ -66,7 +58,6 @@ pub mod workers {
 }
 
 /// The service on the local control socket of a `multibeam run` process.
-#[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
 #[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
 pub mod control {
@@ -86,11 +77,9 @@ pub const STANDBY_METADATA_KEY: &str = "multibeam-standby";
 /// A metadata key for the sender's reason why it cannot use the ledger. A worker sets it on its `Work` call. A
 /// standby sets it on its refusals, because it cannot take over. The active coordinator sets it on the `NOT_FOUND` of a
 /// `Status` call, because another one may have replaced it unnoticed.
-#[doc(hidden)]
 pub const LEDGER_OUTAGE_KEY: &str = "multibeam-ledger-outage-bin";
 
 /// A metadata key of a worker's `Work` call: no active coordinator has answered this worker for a while.
-#[doc(hidden)]
 pub const STRANDED_WORKER_KEY: &str = "multibeam-stranded";
 
 /// A metadata key of a `FAILED_PRECONDITION` status: the sending aggregator's data directory differs from the one that
@@ -99,7 +88,6 @@ pub const DIRECTORY_MISMATCH_KEY: &str = "multibeam-disowned";
 
 /// A metadata key of a `Deliver` call: the origin of the sending aggregator's ledger, in decimal. On a
 /// `FAILED_PRECONDITION` status, it says that the receiver's ledger has another origin.
-#[doc(hidden)]
 pub const ORIGIN_KEY: &str = "multibeam-origin";
 
 /// The size of the pieces that [`chunks`] makes, in bytes.

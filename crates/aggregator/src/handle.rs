@@ -14,7 +14,6 @@ use multibeam_ledger::node::members::MemberChange;
 use multibeam_model::attachment::{Attachment, QuotaCategory};
 use multibeam_model::command::{Change, Command, Decision, Reply};
 use multibeam_model::record::{LedgerRunEntry, PayloadRef, RunRecord};
-use multibeam_model::reopen::ReopenEntry;
 use multibeam_model::{Epoch, RunId};
 use prometheus_client::metrics::histogram::Histogram;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
@@ -126,25 +125,6 @@ impl LedgerHandle {
         .await
     }
 
-    /// Proposes encoded entries that reopen attempts, like commands.
-    pub(crate) async fn propose_reopen_entries(
-        &self,
-        encoded: &[Bytes],
-    ) -> Result<Vec<Reply>, LedgerError> {
-        // Decode the entries now, because an undecodable entry in the log would stop every node.
-        let checked =
-            encoded.iter().map(|bytes| Ok(Bytes::from(ReopenEntry::decode(bytes)?.encode())));
-        let entries: Vec<Bytes> =
-            checked.collect::<Result<_, _>>().map_err(LedgerError::Command)?;
-        let bytes = entries.iter().map(Bytes::len).sum();
-        self.commit(bytes, false, |answer, budget| OwnerRequest::ProposeEntries {
-            entries,
-            answer,
-            budget,
-        })
-        .await
-    }
-
     async fn commit(
         &self,
         bytes: usize,
@@ -184,7 +164,6 @@ impl LedgerHandle {
     ///
     /// # Errors
     /// [`LedgerError::NotLeader`] if no leader could be asked, or [`LedgerError::Stopped`].
-    #[doc(hidden)]
     pub async fn wait_until_current(&self) -> Result<(), LedgerError> {
         match self.ask(NodeRequest::Read).await? {
             Answer::Readable => Ok(()),
@@ -196,7 +175,6 @@ impl LedgerHandle {
     ///
     /// # Errors
     /// [`LedgerError::NotLeader`] or [`LedgerError::Stopped`].
-    #[doc(hidden)]
     pub async fn heartbeat(&self, epoch: Epoch) -> Result<Epoch, LedgerError> {
         self.ask_for_epoch(NodeRequest::Heartbeat(epoch), epoch).await
     }
@@ -205,7 +183,6 @@ impl LedgerHandle {
     ///
     /// # Errors
     /// [`LedgerError::NotLeader`] or [`LedgerError::Stopped`].
-    #[doc(hidden)]
     pub async fn resign_coordinator(&self, epoch: Epoch) -> Result<Epoch, LedgerError> {
         self.ask_for_epoch(NodeRequest::Resign(epoch), epoch).await
     }
@@ -241,22 +218,17 @@ impl LedgerHandle {
     }
 
     /// Whether this member's disk is nearly full. A leader with a nearly full disk accepts no reports and no new runs.
-    #[must_use]
-    #[doc(hidden)]
     pub fn is_disk_nearly_full(&self) -> bool {
         self.shared.is_disk_nearly_full.load(Ordering::Relaxed)
     }
 
     /// A counter that grows at least twice a second, unless the ledger is waiting for its disk. `None` once the ledger
     /// has stopped.
-    #[doc(hidden)]
-    #[must_use]
     pub fn progress_counter(&self) -> Option<u64> {
         self.shared.progress.upgrade().map(|progress| progress.load(Ordering::Relaxed))
     }
 
     /// The status of this member.
-    #[must_use]
     pub fn status(&self) -> Status {
         self.shared.read_node().status()
     }
@@ -329,14 +301,11 @@ impl LedgerHandle {
 
     /// A run's record as this member has it; `None` if there is no such run. It may lag behind other members,
     /// so call [`LedgerHandle::wait_until_current`] first if that matters.
-    #[must_use]
-    #[doc(hidden)]
     pub fn run_record(&self, run: &RunId) -> Option<Arc<RunRecord>> {
         self.read(|ledger| ledger.run(run).cloned())
     }
 
     /// All runs, newest id last.
-    #[must_use]
     pub fn runs(&self) -> Vec<LedgerRunEntry> {
         self.read(|ledger| ledger.runs().map(RunRecord::list_entry).collect())
     }
@@ -347,8 +316,6 @@ impl LedgerHandle {
     }
 
     /// Subscribes to the index of the last applied command.
-    #[must_use]
-    #[doc(hidden)]
     pub fn watch_applied_index(&self) -> watch::Receiver<u64> {
         self.applied_index.clone()
     }

@@ -18,7 +18,6 @@
 //! ```
 
 mod actor;
-mod compat;
 mod error;
 mod handle;
 mod histograms;
@@ -35,5 +34,3 @@ pub use handle::LedgerHandle;
 pub use multibeam_ledger::node::disk::NodeId;
 pub use multibeam_ledger::node::members::Member;
 pub use store::{Store, StoreError};
-
-pub use crate::compat::root_names::*;

@@ -48,8 +48,6 @@ pub use event::{PeerEvent, Reply};
 use send_snapshot::{SnapshotSource, send_snapshot};
 use shared::TransportState;
 
-pub use crate::compat::peers_names::*;
-
 /// Sends to the other members. Cheap to clone. All calls return at once and may come from any thread.
 #[derive(Clone)]
 pub struct Peers {
@@ -62,14 +60,11 @@ pub struct RaftService {
     shared: Arc<TransportState>,
 }
 
-// === impl Peers ===
-
 impl Peers {
     /// Creates the transport without connecting. Its tasks belong to the group of `spawner` and end with it.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
-    #[must_use]
     pub fn new(
         config: PeerConfig,
         connect: Arc<dyn Connect>,
@@ -81,7 +76,6 @@ impl Peers {
 
     /// The service that receives messages from other members. The layer in front of it
     /// ([`multibeam_rt::access::RequireRole`]) must identify the caller; without that, nothing is accepted.
-    #[must_use]
     pub fn server(&self) -> RaftServer<RaftService> {
         RaftServer::new(RaftService { shared: Arc::clone(&self.shared) })
             .max_decoding_message_size(config::MAX_WIRE_BYTES)
@@ -90,7 +84,6 @@ impl Peers {
     /// Sets the members and their addresses. The local member is ignored if listed. Connections to new members are
     /// opened at once. Connections to unlisted nodes are closed after their queued messages are sent. May be called at
     /// any time.
-    #[doc(hidden)]
     pub fn set_members(&self, members: impl IntoIterator<Item = (NodeId, String)>) {
         let local_node = self.shared.config.node;
         let mut table = self.shared.lock_peer_table();
@@ -114,7 +107,6 @@ impl Peers {
     }
 
     /// Waits until a member refuses this one because their ledgers differ. That repeats with each attempt to connect.
-    #[doc(hidden)]
     pub async fn next_stranger(&self) -> NodeId {
         let mut stranger = self.shared.stranger.subscribe();
         // This cannot fail, because `self` holds the sender.
@@ -143,7 +135,6 @@ impl Peers {
 
     /// Encodes a snapshot on a separate thread, sends it, and reports the result with [`PeerEvent::SnapshotSent`]. An
     /// unfinished earlier transfer to the same member is aborted without a report.
-    #[doc(hidden)]
     pub fn send_snapshot(
         &self,
         to: NodeId,
@@ -171,8 +162,6 @@ impl std::fmt::Debug for Peers {
             .finish_non_exhaustive()
     }
 }
-
-// === impl RaftService ===
 
 /// How many responses of an `Install` call may be buffered.
 const RESPONSE_BUFFER_SIZE: usize = 2;

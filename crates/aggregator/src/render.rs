@@ -30,24 +30,20 @@ use multibeam_results::layout::{
 };
 use multibeam_results::required_tests;
 
-pub use crate::compat::render_names::*;
 use crate::error::LedgerError;
 use crate::handle::LedgerHandle;
 pub use builds::read_tested_clusters;
 
 pub use follow::LogFollower;
-#[doc(hidden)]
 pub use follow::spec_log_lines;
 pub use source::TargetReport;
 pub use source::feed::{ReportFeedItem, SpecReportFeed};
 
 /// The name of the file with a target's catalog. It can be fetched, but is not one of the result files.
-#[doc(hidden)]
 pub const CATALOG_FILE_NAME: &str = "catalog.json";
 
 /// The name of the file that counts unchecked skips: specs that skipped themselves, and were not retried on all other
 /// clusters of their target. The file can be fetched, but is not one of the result files.
-#[doc(hidden)]
 pub const UNCHECKED_SKIPS_FILE_NAME: &str = "unchecked-skips.json";
 
 /// The maximum size of a decompressed payload, in bytes. It matches the workers' size limit for a spec report.

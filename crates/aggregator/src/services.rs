@@ -19,19 +19,16 @@ use multibeam_proto::aggregator::v1::results_server::ResultsServer;
 use tonic::Status;
 use tonic::service::Routes;
 
-pub use crate::compat::services_names::*;
 use crate::error::LedgerError;
 use crate::handle::LedgerHandle;
 use crate::peers::Peers;
 use crate::render::FileError;
 use crate::store::PeerIdentities;
 
-#[doc(hidden)]
 pub use backups::BackupService;
 pub use forward::{Connect, LEADER_METADATA_KEY, LeaderForwarder};
 pub use group::GroupService;
 pub use ledger::LedgerService;
-#[doc(hidden)]
 pub use reports::reports_server;
 pub use results::ResultsService;
 
@@ -40,7 +37,6 @@ const MAX_BUFFERED_CHUNKS: usize = 4;
 
 /// The ledger service, ready to be added to a server. `forward` passes calls to the leader, if the group has other
 /// members.
-#[must_use]
 pub fn ledger_server(
     ledger: LedgerHandle,
     forward: Option<LeaderForwarder>,
@@ -49,8 +45,6 @@ pub fn ledger_server(
 }
 
 /// Adds the services that the workers and the coordinator of a single run need from its own ledger.
-#[doc(hidden)]
-#[must_use]
 pub fn add_embedded_services(routes: Routes, ledger: &LedgerHandle) -> Routes {
     routes
         .add_service(embedded_ledger_server(ledger.clone()))
@@ -58,8 +52,6 @@ pub fn add_embedded_services(routes: Routes, ledger: &LedgerHandle) -> Routes {
 }
 
 /// All services of a member of a group. tonic's code for a service is compiled in the crate that adds it to routes.
-#[doc(hidden)]
-#[must_use]
 pub fn member_routes(
     ledger: &LedgerHandle,
     forward: LeaderForwarder,
@@ -76,8 +68,6 @@ pub fn member_routes(
 }
 
 /// The service for the ledger of a single run, which is stored in its results directory.
-#[doc(hidden)]
-#[must_use]
 pub fn embedded_ledger_server(ledger: LedgerHandle) -> LedgerServer<LedgerService> {
     server(LedgerService::embedded(ledger))
 }
@@ -89,7 +79,6 @@ fn server(service: LedgerService) -> LedgerServer<LedgerService> {
 }
 
 /// The group membership service, ready to be added to a server.
-#[must_use]
 pub fn group_server(
     ledger: LedgerHandle,
     forward: Option<LeaderForwarder>,
@@ -99,7 +88,6 @@ pub fn group_server(
 }
 
 /// The service for result files, ready to be added to a server.
-#[must_use]
 pub fn results_server(ledger: LedgerHandle) -> ResultsServer<ResultsService> {
     ResultsServer::new(ResultsService::new(ledger))
         .max_encoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES)

@@ -31,17 +31,13 @@ pub use self::backup::{backup, restore};
 pub use self::check::{Report, Summary, check};
 pub use self::disk::{Disk, Identity, SharedReader};
 pub use self::disk_space::DiskSpace;
-/// The earlier name of [`DiskSpace`].
-pub use self::disk_space::DiskSpace as Room;
 pub use self::durable::Store;
-#[doc(hidden)]
 pub use self::member::MemberDirectory;
 #[cfg(feature = "fixtures")]
 pub use self::memory_disk::{MemoryDisk, Writes};
 pub use self::peer_identities::PeerIdentities;
 pub(crate) use self::replacement::Replacement;
 pub use self::standalone::{SingleMemberGroup, recover_as_single_member};
-pub use crate::compat::store_names::*;
 
 /// The store cannot be used.
 #[derive(Debug, thiserror::Error)]

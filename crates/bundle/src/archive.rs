@@ -39,7 +39,6 @@ pub struct Checksums(BTreeMap<String, String>);
 
 impl Checksums {
     /// Parses the [`Display`](fmt::Display) format. Other lines are ignored.
-    #[must_use]
     pub fn parse(text: &str) -> Self {
         let line = |line: &str| {
             let (sum, path) = line.split_once("  ")?;
@@ -51,7 +50,6 @@ impl Checksums {
     }
 
     /// Whether there are no checksums.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

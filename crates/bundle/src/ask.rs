@@ -3,7 +3,6 @@
 
 use std::io::{self, BufRead, Write};
 
-pub use crate::compat::ask_names::*;
 use crate::product_file::{FIELDS, ProductFile, ProductValues, directory_hint, is_directory_name};
 
 /// Why a question is asked again.
@@ -104,7 +103,6 @@ fn read_line(input: &mut impl BufRead) -> io::Result<Option<String>> {
 }
 
 /// Serializes the answers as a product file, so that they need not be entered again.
-#[must_use]
 pub fn file_text(file: &ProductFile) -> String {
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let common = &file.common;

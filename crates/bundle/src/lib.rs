@@ -10,7 +10,6 @@
 
 pub mod archive;
 pub mod ask;
-mod compat;
 mod paths;
 mod plan;
 mod product_file;
@@ -22,17 +21,13 @@ mod run_file;
 #[cfg(test)]
 mod tests;
 
-pub use compat::readme;
 pub use plan::{PlanError, Submission, example_keys, placeholder_keys, plan, unused_targets};
 pub use product_file::{
     EXAMPLE, FIELDS, FieldInfo, ParsedProductFile, Product, ProductFile, is_product_file, parse,
     schema, schema_text,
 };
 pub use readme::ReadmeInputs;
-#[doc(hidden)]
-pub use readme::render_readme as readme_text;
-
-pub use crate::compat::root_names::*;
+pub use readme::render_readme;
 
 /// The files of a submission, in the order in which they are listed.
 pub const SUBMISSION_FILES: [&str; 4] = ["PRODUCT.yaml", "README.md", "e2e.log", "junit_01.xml"];

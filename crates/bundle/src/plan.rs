@@ -121,7 +121,6 @@ fn submission<'a>(
 }
 
 /// Targets in the product file that are not in any of the runs.
-#[must_use]
 pub fn unused_targets<'a>(runs: &[RunJson], file: &'a ProductFile) -> Vec<&'a str> {
     let targets = runs.iter().flat_map(|run| &run.targets);
     let run_targets: BTreeSet<&str> = targets.map(|target| target.name.as_str()).collect();
@@ -133,7 +132,6 @@ pub fn unused_targets<'a>(runs: &[RunJson], file: &'a ProductFile) -> Vec<&'a st
 ///
 /// # Panics
 /// If the built-in example is invalid, which a test rules out.
-#[must_use]
 pub fn placeholder_keys(submissions: &[Submission<'_>]) -> Vec<&'static str> {
     let example = parse("", EXAMPLE.as_bytes()).expect("the example is good").file;
     let mut keys = Vec::new();
@@ -153,7 +151,6 @@ pub fn placeholder_keys(submissions: &[Submission<'_>]) -> Vec<&'static str> {
 ///
 /// # Panics
 /// If the built-in example is invalid, which a test rules out.
-#[must_use]
 pub fn example_keys(file: &ProductFile) -> Vec<&'static str> {
     let example = parse("", EXAMPLE.as_bytes()).expect("the example is good").file;
     file.common.clone().into_product().keys_with_same_value(&example.common.into_product())
@@ -161,13 +158,11 @@ pub fn example_keys(file: &ProductFile) -> Vec<&'static str> {
 
 impl Submission<'_> {
     /// The submission's directory in the repository of the CNCF: `vX.Y/PRODUCT`.
-    #[must_use]
     pub fn directory(&self) -> String {
         format!("{}/{}", self.release, self.product.directory)
     }
 
     /// `vX.Y-PRODUCT`: the base name of files that are written next to the submission, such as its archive.
-    #[must_use]
     pub fn name(&self) -> String {
         format!("{}-{}", self.release, self.product.directory)
     }

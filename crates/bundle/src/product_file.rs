@@ -67,25 +67,20 @@ pub fn parse(file_name: &str, bytes: &[u8]) -> Result<ParsedProductFile, Diagnos
 }
 
 /// Whether the file declares `kind: Product`.
-#[must_use]
 pub fn is_product_file(bytes: &[u8]) -> bool {
     multibeam_document::declares_kind(&FORMAT, bytes)
 }
 
 /// The JSON schema (draft 2020-12) of product files, for editors.
-#[must_use]
 pub fn schema() -> Value {
     let id = "urn:multibeam:schema:v1:product";
     multibeam_document::schema(&FORMAT, id, "Multibeam product file")
 }
 
 /// [`schema()`] as the text of a file.
-#[must_use]
 pub fn schema_text() -> String {
     multibeam_document::schema_text(&schema())
 }
-
-// === impl ProductFile ===
 
 impl ProductFile {
     /// A file with the same values for all releases and targets.
@@ -111,7 +106,6 @@ impl ProductFile {
 
     /// The product of a target. Values for the release override those at the top of the file, and values for
     /// the target override both.
-    #[must_use]
     pub fn product(&self, release: MinorRelease, target: &str) -> Product {
         let mut values = self.common.clone();
         for overrides in
@@ -132,8 +126,6 @@ fn entries<'a>(root: &'a Node, key: &str) -> impl Iterator<Item = (&'a str, &'a 
     let entries = root.get(key).map(Node::entries).unwrap_or_default();
     entries.iter().map(|entry| (entry.key.value.as_str(), &entry.value))
 }
-
-// === impl ProductValues ===
 
 impl ProductValues {
     pub(crate) fn into_product(mut self) -> Product {
@@ -164,11 +156,8 @@ impl ProductValues {
     }
 }
 
-// === impl Product ===
-
 impl Product {
     /// The value of a field; empty if it has none.
-    #[must_use]
     pub fn field(&self, name: &str) -> &str {
         let entry = self.fields.iter().find(|(key, _)| *key == name);
         entry.map_or("", |(_, value)| value)

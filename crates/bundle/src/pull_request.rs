@@ -13,19 +13,16 @@ use crate::plan::Submission;
 const MAX_FINDINGS_SHOWN: usize = 5;
 
 /// The title that the CNCF's bot expects.
-#[must_use]
 pub fn title(submission: &Submission<'_>) -> String {
     format!("Conformance results for {}", submission.directory())
 }
 
 /// The paths that the pull request adds.
-#[must_use]
 pub fn files(submission: &Submission<'_>) -> Vec<String> {
     SUBMISSION_FILES.iter().map(|name| format!("{}/{name}", submission.directory())).collect()
 }
 
 /// The body: the product, the verification result, and a checklist for the submitter.
-#[must_use]
 pub fn body(submission: &Submission<'_>, verification: &VerificationReport) -> String {
     let product = &submission.product;
     let field = |name| code(product.field(name));

@@ -11,11 +11,11 @@ use multibeam_conformance::catalog::CatalogOrigin;
 use multibeam_conformance::log::Component;
 use multibeam_conformance::{Evidence, Verdict, VerificationReport};
 use multibeam_ginkgo::report::GoTime;
-use multibeam_model::compat::is_worker_variable;
 use multibeam_model::markdown::{cell, code, code_block};
 use multibeam_model::status::RunStatus;
-use multibeam_results::compat::REQUIRED_TESTS_UNKNOWN_NOTE;
+use multibeam_model::worker_options::is_worker_variable;
 use multibeam_results::run_json::{LostAttemptJson, RunJson, SuiteJson, TargetJson};
+use multibeam_results::stored::REQUIRED_TESTS_UNKNOWN_NOTE;
 use multibeam_results::summary::{RunState, Summary};
 use multibeam_text::release::Tag;
 
@@ -44,7 +44,6 @@ pub struct ReadmeInputs<'a> {
 }
 
 /// The text of README.md. `is_official` is whether the run took its suite from Kubernetes' own registry.
-#[must_use]
 pub fn render_readme(
     inputs: &ReadmeInputs<'_>,
     verification: &VerificationReport,

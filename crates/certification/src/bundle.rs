@@ -22,7 +22,6 @@ use super::lists::{load_user_supplied_list, require_single_release};
 use super::releases::resolve_latest_release;
 pub use super::submission::{Settings, SubmissionOutcome};
 use super::submission::{SubmissionWriter, read_checksums};
-pub use crate::compat::bundle_names::*;
 
 /// Creates a submission for each target (a tested cluster configuration). `load_product` loads the vendor's product
 /// details, or prompts for them.

@@ -202,7 +202,7 @@ pub(crate) fn choose_targets(
 #[cfg(test)]
 mod tests {
     use multibeam_fixtures::run_json::run_json;
-    use multibeam_results::compat::UNCERTIFIED_REASON;
+    use multibeam_results::stored::UNCERTIFIED_REASON;
 
     use super::*;
 

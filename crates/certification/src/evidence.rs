@@ -19,7 +19,6 @@ use multibeam_runner::runs::read::{Checksums, RunResults};
 use multibeam_text::sanitize_line;
 
 use super::online;
-pub use crate::compat::evidence_names::*;
 
 /// Replaces each run directory in `paths` with its targets' directories, so that the run's exported files are not
 /// verified too. Other paths are kept. Also returns whether every target has results and is eligible for certification.
@@ -64,8 +63,6 @@ fn owning_run_and_target(directory: &Path) -> Option<(RunJson, TargetJson)> {
 
 /// Checks whether results can be certified. If their path (`evidence.place`) is in a Multibeam run, the run's summary
 /// is checked too.
-#[doc(hidden)]
-#[must_use]
 pub fn verify_for_certification(
     evidence: &Evidence,
     request: &Request,
@@ -81,7 +78,6 @@ pub fn verify_for_certification(
 ///
 /// # Errors
 /// If a file does not match its checksum. The error names the first such file.
-#[doc(hidden)]
 pub fn verify_run_checksums(evidence: &[Evidence]) -> Result<(), Error> {
     for directory in
         evidence.iter().filter_map(|evidence| Path::new(&evidence.place).canonicalize().ok())

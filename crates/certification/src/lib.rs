@@ -7,7 +7,6 @@
 
 pub mod bundle;
 mod choice;
-mod compat;
 pub mod evidence;
 pub mod lists;
 mod online;

@@ -21,8 +21,6 @@ use multibeam_runner::suites::required::required_test_lists;
 use multibeam_text::sanitize_line;
 use tokio::io::AsyncReadExt as _;
 
-pub use crate::compat::lists_names::*;
-
 /// How long a suite may take to print its list. Usually that takes a second.
 const LIST_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -7,7 +7,6 @@ use multibeam_runner::error::OrFail as _;
 use multibeam_runner::notice::Notices;
 
 use super::online::newest_release;
-pub use crate::compat::releases_names::*;
 
 /// Returns `given`, or, with `online`, fetches the newest release. If that fails, emits a note and returns `None`.
 pub fn resolve_latest_release(

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_bundle::archive::Checksums;
 use multibeam_bundle::{
-    ReadmeInputs, SUBMISSION_FILES, Submission, archive, product_yaml, pull_request, readme_text,
+    ReadmeInputs, SUBMISSION_FILES, Submission, archive, product_yaml, pull_request, render_readme,
 };
 use multibeam_conformance::catalog::{Catalog, CatalogOrigin, KnownCatalogs};
 use multibeam_conformance::{
@@ -140,7 +140,8 @@ impl SubmissionWriter<'_> {
         let contexts = read_contexts(&target_dir);
         let is_official =
             !contexts.is_empty() && contexts.iter().all(|context| context.has_official_suite);
-        let readme = readme_text(&ReadmeInputs { submission, run, evidence }, &report, is_official);
+        let readme =
+            render_readme(&ReadmeInputs { submission, run, evidence }, &report, is_official);
         write_text(&staged.join("README.md"), &readme)?;
         write_text(&staged.join("PRODUCT.yaml"), &product_yaml::text(&submission.product))?;
         for name in [E2E_LOG, JUNIT] {

@@ -1,16 +1,14 @@
 //! The syntax of the command line. Nothing here reads a file or a clock.
 
-pub(crate) mod added_flags;
 mod aggregator;
 mod bundle;
 mod clean;
 mod clusters;
 mod compare;
-mod compat;
 mod conformance;
 mod coordinator;
 mod coverage;
-pub(crate) mod deploy;
+mod deploy;
 mod doctor;
 mod drop_in;
 mod files;
@@ -35,12 +33,11 @@ mod web;
 mod worker;
 
 pub use aggregator::{
-    AggregatorArgs, AggregatorCommand, AggregatorServeArgs, GroupLocation, MemberArg,
+    AggregatorArgs, AggregatorCommand, AggregatorServeArgs, GroupLocation, MemberArg, RunningGroup,
 };
-pub(crate) use aggregator::{BackupTransfer, GroupBackupArgs};
 pub use bundle::BundleArgs;
 use clap::error::{ContextKind, ContextValue};
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand, ValueEnum};
 pub use clean::CleanArgs;
 pub use clusters::ClusterArgs;
 pub use compare::{CompareArgs, ExportArgs, ExportFormat};
@@ -54,6 +51,7 @@ pub use coverage::{
     Installer, JsonArgs, OperationsArgs, PolicyArgs, RemoveRunArgs, ScopeArgs, SqlArgs, SqlFormat,
     SummaryArgs, TestsArgs, UntestedArgs, WatchArgs, WebhookArgs,
 };
+pub use deploy::DeployArgs;
 pub use doctor::DoctorArgs;
 pub use drop_in::RawArgs;
 pub use files::{CheckArgs, Example, InitArgs, InstallArgs, SchemaOf};
@@ -77,52 +75,27 @@ pub use snapshot::JournalArgs;
 pub use web::WebArgs;
 pub use worker::WorkerArgs;
 
-// The released name of this function.
-pub use self::parse_drop_in_command as front_end;
-
 /// Run a Ginkgo suite in parallel on several clusters, and get one report per target.
 #[derive(Debug, Parser)]
 #[command(name = "multibeam", version = env!("MULTIBEAM_VERSION"), propagate_version = true, max_term_width = 100)]
 #[command(help_template = help::top_level_template(), override_usage = "multibeam <COMMAND> [OPTIONS]")]
-#[command(subcommands = [deploy::DeployArgs::command()])]
 #[command(after_help = "\
 Quick start: multibeam run --kubeconfig FILE runs the conformance suite of the cluster's release.
 Options: --color WHEN, --log FILTER, --version. See `multibeam COMMAND --help` for a command's options.
 Exit status of run, attach, and status --watch: 0 passed, 1 specs failed, 2 incomplete,
 3 invalid input, 4 environment error.")]
-struct CommandLine {
-    /// The subcommand.
-    #[command(subcommand)]
-    command: Command,
-
-    /// When to use colours.
-    #[arg(long, global = true, display_order = 100, value_enum, default_value_t = ColorChoice::Auto, value_name = "WHEN")]
-    color: ColorChoice,
-
-    /// What to log to standard error, such as `info` or `multibeam_worker=debug`.
-    #[arg(long, global = true, display_order = 101, env = "MULTIBEAM_LOG", value_name = "FILTER")]
-    log: Option<String>,
-}
-
-/// A parsed command line. New fields would break this public API, so newer flags are in `AddedFlags` instead. Parsing
-/// into this type rejects the newer flags; [`run_from`](crate::run_from) accepts them.
-#[derive(Debug)]
 pub struct Cli {
     /// The subcommand.
+    #[command(subcommand)]
     pub command: Command,
 
     /// When to use colours.
+    #[arg(long, global = true, display_order = 100, value_enum, default_value_t = ColorChoice::Auto, value_name = "WHEN")]
     pub color: ColorChoice,
 
     /// What to log to standard error, such as `info` or `multibeam_worker=debug`.
+    #[arg(long, global = true, display_order = 101, env = "MULTIBEAM_LOG", value_name = "FILTER")]
     pub log: Option<String>,
-}
-
-impl CommandLine {
-    fn parse_cli(matches: &clap::ArgMatches) -> Result<Cli, clap::Error> {
-        let Self { command, color, log } = Self::from_arg_matches(matches)?;
-        Ok(Cli { command, color, log })
-    }
 }
 
 /// When to use colours.
@@ -229,11 +202,16 @@ pub enum Command {
     Completions(CompletionsArgs),
     /// Print the man page, or write the man pages of all commands.
     Man(ManArgs),
+    /// Generate Kubernetes manifests for the services, to apply with `kubectl apply -k`.
+    ///
+    /// The output includes certificates, and a worker for each cluster under test. No cluster is
+    /// contacted. Run it again to add or remove workers: valid certificates and your own
+    /// kustomization.yaml stay.
+    Deploy(DeployArgs),
 }
 
 /// Detects use as a drop-in replacement for `sonobuoy`, `hydrophone`, or `ginkgo`. Returns that command if the binary's
 /// name or its first argument selects one.
-#[must_use]
 pub fn parse_drop_in_command(args: &[std::ffi::OsString]) -> Option<Cli> {
     let command = drop_in::candidate_commands(args).find_map(|(name, args)| match name {
         "sonobuoy" => Some(Command::Sonobuoy(args)),
@@ -244,57 +222,16 @@ pub fn parse_drop_in_command(args: &[std::ffi::OsString]) -> Option<Cli> {
     Some(Cli { command, color: ColorChoice::Auto, log: std::env::var("MULTIBEAM_LOG").ok() })
 }
 
-/// A parsed command line, with every command and flag. Commands added after [`Command`] was released have a variant
-/// here, because extending that enum would be a breaking change.
-#[doc(hidden)]
-#[derive(Debug)]
-#[non_exhaustive]
-pub enum ParsedCommandLine {
-    /// A [`Command`], and the newer flags that are not fields of its argument struct.
-    Command(Box<Cli>, added_flags::AddedFlags),
-    /// `multibeam deploy`, with the values of `--color` and `--log`.
-    Deploy(deploy::DeployArgs, ColorChoice, Option<String>),
-    /// `multibeam aggregator backup` or `restore` for a running group, with the same two values.
-    GroupBackup(GroupBackupArgs, ColorChoice, Option<String>),
-}
-
-/// Parses a command line, including the commands and flags that [`Cli`] cannot represent.
+/// Parses a command line.
 ///
 /// # Errors
 /// When the command line is invalid or asks for help.
-#[doc(hidden)]
-pub fn parse_command_line(args: Vec<std::ffi::OsString>) -> Result<ParsedCommandLine, clap::Error> {
-    if let Some(cli) = parse_drop_in_command(&args) {
-        return Ok(ParsedCommandLine::Command(cli.into(), added_flags::AddedFlags::default()));
-    }
-    let matches = Cli::command().try_get_matches_from(without_empty_filters(args))?;
-    let color = matches.get_one("color").copied().unwrap_or(ColorChoice::Auto);
-    let log = matches.get_one("log").cloned();
-    Ok(if let Some(flags) = matches.subcommand_matches("deploy") {
-        ParsedCommandLine::Deploy(deploy::DeployArgs::from_arg_matches(flags)?, color, log)
-    } else if let Some(args) = GroupBackupArgs::from_matches(&matches)? {
-        ParsedCommandLine::GroupBackup(args, color, log)
-    } else {
-        let cli = CommandLine::parse_cli(&matches)?;
-        ParsedCommandLine::Command(cli.into(), added_flags::AddedFlags::from_matches(&matches)?)
-    })
-}
-
-/// Like [`parse_command_line`], but accepts only the subcommands in [`Command`].
-///
-/// # Errors
-/// When the command line is invalid, asks for help, or has another subcommand.
-#[doc(hidden)]
-pub fn parse(args: Vec<std::ffi::OsString>) -> Result<(Cli, added_flags::AddedFlags), clap::Error> {
-    let ParsedCommandLine::Command(cli, added) = parse_command_line(args)? else {
-        let message = "this binary cannot forward the command (hint: call multibeam::run_from)";
-        return Err(clap::Error::raw(clap::error::ErrorKind::InvalidSubcommand, message));
-    };
-    Ok((*cli, added))
+pub fn parse_command_line(args: Vec<std::ffi::OsString>) -> Result<Cli, clap::Error> {
+    parse_drop_in_command(&args)
+        .map_or_else(|| Cli::try_parse_from(without_empty_filters(args)), Ok)
 }
 
 /// A hint for a wrong command line: the user may have given a run file without `-f`.
-#[must_use]
 pub fn did_you_mean(error: &clap::Error) -> Option<String> {
     if error.kind() != clap::error::ErrorKind::UnknownArgument {
         return None;

@@ -40,12 +40,11 @@ mod worker;
 
 use std::path::{Path, PathBuf};
 
-use crate::args::added_flags::AddedFlags;
 use multibeam_runner::runs::find::notify_if_newest_not_started;
 use multibeam_runner::runs::scrub::{scrub_old_secrets, scrub_old_secrets_in_tree};
 use multibeam_switching::Tool;
 
-use crate::args::{Cli, Command, HistoryCommand, ParsedCommandLine, RunLocation};
+use crate::args::{Cli, Command, HistoryCommand, RunLocation};
 use crate::default_results::resolve_results_dir;
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
@@ -53,26 +52,9 @@ use crate::runtime::{self, LogSettings};
 use crate::terminal::set_stderr_color;
 
 /// Runs a command line.
-pub(crate) fn dispatch_command_line(line: ParsedCommandLine) -> Result<Exit, CliError> {
-    let start = |color, filter| {
-        set_stderr_color(color);
-        LogSettings { filter, default_level: "error", service: "multibeam" }
-    };
-    match line {
-        ParsedCommandLine::Command(cli, added_flags) => dispatch(*cli, added_flags),
-        ParsedCommandLine::Deploy(args, color, filter) => {
-            runtime::run(start(color, filter), deploy::run(args))
-        }
-        ParsedCommandLine::GroupBackup(args, color, filter) => {
-            runtime::run(start(color, filter), aggregator::backups::run(args))
-        }
-    }
-}
-
-/// Runs a [`Command`]. `added_flags` holds the flags that [`Cli`] has no fields for.
 ///
 /// Results written by older versions may contain secrets, so this first scrubs the results that the command will read.
-pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliError> {
+pub(crate) fn dispatch(cli: Cli) -> Result<Exit, CliError> {
     let Cli { mut command, color, log } = cli;
     set_stderr_color(color);
     resolve_results_dir(&mut command)?;
@@ -100,25 +82,26 @@ pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliErr
     match command {
         Command::Init(args) => init::run(&args),
         Command::Check(args) => check::run(&args),
-        Command::List(args) if added_flags.matrix => list::print_matrix(&args),
+        Command::List(args) if args.matrix => list::print_matrix(&args),
         Command::List(args) => list::run(&args, color),
-        Command::Plan(args) => plan::run(&args, added_flags.skip_idle_waits, color),
+        Command::Plan(args) => plan::run(&args, color),
         Command::Pki(args) => pki::run(&args),
         Command::Install(args) => install::run(&args),
         Command::Completions(args) => completions::run(&args),
         Command::Man(args) => man::run(&args),
         Command::Report(args) => runtime::run(log, report::run(args)),
-        Command::Merge(args) => merge::run(args, &added_flags, color),
+        Command::Merge(args) => merge::run(args, color),
         Command::Compare(args) => compare::run(&args, color),
-        Command::Grid(args) => grid::run(&args, &added_flags, color),
+        Command::Grid(args) => grid::run(&args, color),
         Command::Export(args) => export::run(&args),
         Command::Verify(args) => verify::run(&args, color),
         Command::Bundle(args) => bundle::run(&args, color),
         Command::Conformance(args) => conformance::run(&args, color),
         Command::Coverage(args) => coverage::run(&args, color),
+        Command::Deploy(args) => runtime::run(log, deploy::run(args)),
         Command::Doctor(args) => runtime::run(log, doctor::run(args, color)),
         Command::Clean(args) => runtime::run(log, clean::run(args, color)),
-        Command::Run(args) => runtime::run(log, run::run(*args, added_flags, color)),
+        Command::Run(args) => runtime::run(log, run::run(*args, color)),
         Command::Ginkgo(args) => runtime::run(log, ginkgo::run(args)),
         Command::Status(args) => runtime::run(log, status::run(args, color)),
         Command::Logs(args) => runtime::run(log, logs::run(args)),
@@ -138,7 +121,7 @@ pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliErr
         }
         Command::Coordinator(args) => runtime::run(log, coordinator::run(args)),
         Command::Aggregator(args) => runtime::run(log, aggregator::run(*args)),
-        Command::Worker(args) => runtime::run(log, worker::run(args, added_flags.registry)),
+        Command::Worker(args) => runtime::run(log, worker::run(args)),
     }
 }
 

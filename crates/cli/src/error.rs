@@ -36,15 +36,8 @@ impl Exit {
     pub const ENVIRONMENT: Self = Self(4);
 
     /// The status for a failure to create a directory. A file in the way counts as invalid input.
-    #[must_use]
     pub(crate) fn from_create_dir_error(error: &io::Error) -> Self {
         ErrorKind::from_create_dir_error(error).into()
-    }
-
-    /// The status for a gRPC error from a service: invalid input, or an environment error.
-    #[must_use]
-    pub(crate) fn from_grpc_code(code: Code) -> Self {
-        ErrorKind::from_grpc_code(code).into()
     }
 }
 
@@ -96,8 +89,6 @@ pub struct Failure {
     /// Suggested fixes, each printed on a line after the error.
     hints: Vec<String>,
 }
-
-// === impl CliError ===
 
 impl CliError {
     /// The input is invalid.
@@ -152,7 +143,6 @@ impl CliError {
     }
 
     /// The exit status for this error.
-    #[must_use]
     pub(crate) fn exit_status(&self) -> Exit {
         match self {
             Self::Failed(failure) => failure.exit,

@@ -1,7 +1,6 @@
 //! The `multibeam` binary: its arguments, commands, and output. Libraries do the work, mostly `multibeam-runner`.
 //!
-//! Each command has a file in `commands` and a variant in [`args::Command`]. Commands added after that enum was
-//! released have their variant in `args::ParsedCommandLine`.
+//! Each command has a file in `commands` and a variant in [`args::Command`].
 //!
 //! | module | content |
 //! |---|---|
@@ -21,7 +20,6 @@
 
 pub mod args;
 mod commands;
-mod compat;
 mod default_results;
 pub mod error;
 mod notices;
@@ -34,16 +32,9 @@ pub mod view;
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
 
-pub use compat::run;
-#[doc(hidden)]
-pub use compat::run_with_added;
 use error::{CliError, Exit};
 pub use running::background::detach_if_background;
-#[doc(hidden)]
 pub use runtime::queue_panic_messages;
-
-// The released names of renamed functions.
-pub use self::{detach_if_background as leave_terminal, report_fatal_error as failed};
 
 /// Runs a command line, whose first element is the binary's name. If the command fails, this prints the error.
 ///
@@ -53,18 +44,15 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString>>) -> Result<E
     let argv: Vec<OsString> = args.into_iter().map(Into::into).collect();
     let line = args::parse_command_line(argv.clone())
         .map_err(|error| args::suggest::add_suggestions(error, &argv))?;
-    Ok(commands::dispatch_command_line(line).unwrap_or_else(report_fatal_error))
+    Ok(commands::dispatch(line).unwrap_or_else(report_fatal_error))
 }
 
 /// Prints a fatal error, and returns the exit status.
-#[must_use]
 pub fn report_fatal_error(error: CliError) -> Exit {
     error.print_now().exit_status()
 }
 
 /// Prints the help, the version, or a usage error, and returns the exit status.
-#[doc(hidden)]
-#[must_use]
 pub fn print_parse_error(error: &clap::Error) -> Exit {
     // On a terminal, clap prints the text, with colours. Elsewhere `terminal` prints it, because clap would not wait
     // when a non-blocking pipe is full. Write errors are ignored, because the reader may have exited.

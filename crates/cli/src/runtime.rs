@@ -68,7 +68,6 @@ pub(crate) fn run(
 
 /// Prints panics through the queue of standard error. Rust's own handler would overtake the last lines of the log, and
 /// would hang on a stalled one, so that a service would never notice that its task has panicked.
-#[doc(hidden)]
 pub fn queue_panic_messages() {
     std::panic::set_hook(Box::new(|panic| {
         let (thread, backtrace) = (std::thread::current(), Backtrace::capture());

@@ -26,6 +26,5 @@ mod tests;
 
 pub(crate) use display_options::DisplayOptions;
 pub use live::{LiveView, Size};
-pub use multibeam_view::summary::summary;
 pub use plain::PlainView;
 pub use run_view::View;

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::explain::Explanation;
 use crate::history::FailureTrend;
-use crate::input::Run;
+use multibeam_reader::outcomes::Run;
 use table::OutcomeTable;
 
 /// The version of a comparison's JSON format. It is incremented when an older reader would misread the output.
@@ -108,7 +108,6 @@ pub struct TargetSummary {
 /// Specs that fail in the same targets, pass in the same targets, and have the same failure message.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[serde(rename = "Group")]
 pub struct FailureGroup {
     /// What distinguishes the failing from the passing targets.
     pub explanation: Explanation<String>,

@@ -16,16 +16,11 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::bits::TargetSet;
-pub use crate::compat::explain_names::*;
 use term::{EquivalentTerms, candidate_terms};
 pub use term::{LabelPredicate, Term};
 
 /// Maximum number of terms in a condition. More terms would merely identify individual targets.
 pub const MAX_TERMS: usize = 3;
-
-/// The earlier name of [`MAX_TERMS`].
-#[deprecated(note = "use `MAX_TERMS`")]
-pub const MOST_TERMS: usize = MAX_TERMS;
 
 /// How many equally good conditions are listed besides the best one.
 const MAX_ALTERNATIVES: usize = 3;

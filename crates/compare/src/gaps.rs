@@ -123,7 +123,6 @@ pub struct Rerun {
 
 impl CoverageGaps {
     /// Finds the gaps of these targets.
-    #[must_use]
     pub fn new(
         timelines: &[TargetTimeline<'_>],
         thresholds: &TrendThresholds,
@@ -205,7 +204,6 @@ impl CoverageGaps {
 impl StoppedSpecGroup {
     /// Whether the group fails `grid --gate` in strict mode. There are two exemptions: a note accepts the gap, or the
     /// specs were deleted from the suite while most other specs remain.
-    #[must_use]
     pub fn is_coverage_loss(&self) -> bool {
         (self.cause != NotRunCause::Removed || self.has_suite_shrunk) && self.note.is_none()
     }

@@ -5,8 +5,6 @@ use multibeam_reader::trend::{
 };
 use serde::Serialize;
 
-pub use crate::compat::history_names::*;
-
 /// How the outcome of a spec in a target compares with its outcomes in earlier runs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename = "Steadiness", rename_all = "camelCase", tag = "kind")]
@@ -58,7 +56,6 @@ pub(crate) struct SpecRunResult<'a> {
 
 impl FailureTrend {
     /// Whether the spec is flaky, so that its outcome says little about the target.
-    #[must_use]
     pub fn is_flaky(&self) -> bool {
         matches!(self, Self::Flaky { .. })
     }

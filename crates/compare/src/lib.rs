@@ -9,9 +9,7 @@
 
 mod bits;
 mod compare;
-mod compat;
 pub mod explain;
-#[doc(hidden)]
 pub mod gaps;
 pub mod history;
 pub mod message;
@@ -20,12 +18,7 @@ pub mod show;
 #[cfg(test)]
 mod tests;
 
-pub use multibeam_reader::formats::ginkgo as report;
-pub use multibeam_reader::outcomes as input;
-
 pub use compare::{
     CompareError, Comparison, FORMAT, FailingSpec, FailureGroup, PartiallyRunSpecs, TargetHistory,
     TargetSummary, UnstableSpec, compare,
 };
-
-pub use crate::compat::root_names::*;

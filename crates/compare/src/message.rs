@@ -7,8 +7,6 @@ use std::sync::LazyLock;
 pub use multibeam_text::{truncate_to_bytes, without_colours};
 use regex::{Captures, Regex};
 
-pub use crate::compat::message_names::*;
-
 /// How many bytes of a message are compared. What follows is usually a dump of objects.
 const MAX_BYTES: usize = 8 << 10;
 
@@ -53,7 +51,6 @@ const PLACEHOLDERS: [(&str, &str); 8] = [
 
 /// Replaces numbers, times, durations, addresses, UUIDs, hashes, and generated suffixes of names by
 /// placeholders, and any white space by a single space.
-#[must_use]
 pub fn mask_variable_parts(message: &str) -> String {
     let plain = without_colours(truncate_to_bytes(message, MAX_BYTES));
     let replaced =

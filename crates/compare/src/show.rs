@@ -1,6 +1,5 @@
 //! Renders a comparison as text, Markdown, HTML, or JSON.
 
-#[doc(hidden)]
 pub mod gaps;
 pub mod html;
 pub mod markdown;
@@ -19,7 +18,6 @@ use crate::gaps::CoverageGaps;
 ///
 /// # Panics
 /// Never: all keys of all maps are text.
-#[must_use]
 pub fn json(comparison: &Comparison) -> String {
     serde_json::to_string_pretty(comparison).expect("all keys are text") + "\n"
 }
@@ -28,8 +26,6 @@ pub fn json(comparison: &Comparison) -> String {
 ///
 /// # Panics
 /// If a map of the document has keys that are not text.
-#[doc(hidden)]
-#[must_use]
 pub fn json_with_gaps(document: &impl Serialize, gaps: &CoverageGaps) -> String {
     #[derive(Serialize)]
     struct DocumentWithGaps<'a, T> {

@@ -21,13 +21,11 @@ use serde::{Serialize, Serializer};
 
 pub use age::{OutdatedLists, outdated};
 pub use lists::KnownCatalogs;
-#[doc(hidden)]
 pub use lists::{OFFICIAL_LIST_HINT, RequiredTests};
 pub use parse::CatalogError;
 pub use test::Test;
 pub(crate) use test::{CONFORMANCE_TAG, SIG_PREFIX};
 
-pub use crate::compat::catalog_names::*;
 use crate::{MinorRelease, Release};
 
 /// The conformance tests of one build of Kubernetes.
@@ -56,7 +54,6 @@ pub enum CatalogOrigin {
 impl Catalog {
     /// The built-in list of a release; `None` if there is none. If `release` has no patch number, the list includes
     /// tests that later patch releases dropped (see [`Self::dropped_by`]).
-    #[must_use]
     pub fn built_in(release: impl Into<Release>) -> Option<Self> {
         let release = release.into();
         let mut catalog = Self::new(CatalogOrigin::BuiltIn(release), []);
@@ -70,7 +67,6 @@ impl Catalog {
     }
 
     /// The releases with built-in lists, oldest first.
-    #[must_use]
     pub fn built_in_minors() -> Vec<MinorRelease> {
         built_in::minor_releases()
     }
@@ -87,8 +83,6 @@ impl Catalog {
     }
 
     /// A list of these tests.
-    #[doc(hidden)]
-    #[must_use]
     pub fn new(origin: CatalogOrigin, tests: impl IntoIterator<Item = Test>) -> Self {
         let tests = tests.into_iter().map(|test| (test.text.clone(), test)).collect();
         Self { origin, tests, dropped: BTreeMap::new(), descriptions: BTreeMap::new() }
@@ -105,25 +99,21 @@ impl Catalog {
     }
 
     /// The description of a test. Empty if the list has none, as in the built-in lists.
-    #[must_use]
     pub fn description(&self, test: &Test) -> &str {
         self.descriptions.get(&test.text).map_or("", String::as_str)
     }
 
     /// The patch release that dropped a test. Only known for a built-in list that was requested without a patch number.
-    #[must_use]
     pub fn dropped_by(&self, test: &Test) -> Option<Release> {
         self.dropped.get(&test.text).copied()
     }
 
     /// How many tests there are.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.tests.len()
     }
 
     /// Whether there are no tests.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.tests.is_empty()
     }

@@ -94,7 +94,6 @@ impl Evidence {
     }
 
     /// The path of a file in the directory, as the user would write it.
-    #[must_use]
     pub fn path(&self, name: &str) -> String {
         match self.place.as_str() {
             "" => name.to_owned(),
@@ -104,7 +103,6 @@ impl Evidence {
 
     /// Whether the directory has no log, and its JUnit file has no conformance tests. Such a file comes from another
     /// test suite, for example another plugin in a Sonobuoy tarball.
-    #[must_use]
     pub fn is_non_conformance_junit(&self) -> bool {
         self.kind == EvidenceKind::Results
             && self.log.is_none()
@@ -114,20 +112,17 @@ impl Evidence {
     }
 
     /// The JUnit file, if it could be read.
-    #[must_use]
     pub fn parsed_junit(&self) -> Option<(&str, &Junit)> {
         self.junit.as_ref().and_then(|(name, junit)| Some((name.as_str(), junit.as_ref().ok()?)))
     }
 
     /// The log, if it could be read.
-    #[must_use]
     pub fn parsed_log(&self) -> Option<(&str, &Log)> {
         self.log.as_ref().and_then(|(name, log)| Some((name.as_str(), log.as_ref().ok()?)))
     }
 
     /// The required tests according to the suite that ran, if they could be read. A list inside a submission is
     /// ignored, because the submitter could have changed it.
-    #[must_use]
     pub fn parsed_required_tests(&self) -> Option<&Catalog> {
         let (_, required) =
             self.required.as_ref().filter(|_| self.kind == EvidenceKind::Results)?;
@@ -135,7 +130,6 @@ impl Evidence {
     }
 
     /// PRODUCT.yaml, if it could be read.
-    #[must_use]
     pub fn parsed_product(&self) -> Option<(&str, &Product)> {
         let (name, product) = self.product.as_ref()?;
         Some((name, product.as_ref().ok()?))

@@ -17,7 +17,6 @@ use std::path::{Path, PathBuf};
 
 pub use error::{EntryFault, InputError};
 
-pub use crate::compat::input_names::*;
 use crate::evidence::Evidence;
 use collector::{EvidenceCollector, JunitMode};
 

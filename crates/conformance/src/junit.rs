@@ -24,7 +24,6 @@ pub use error::JunitError;
 pub use facts::{Junit, JunitCaseCounts, SuiteFacts, conformance_name, is_spec};
 use xml::{Tag, Token, XmlParser};
 
-pub use crate::compat::junit_names::*;
 use crate::go;
 use crate::limits::{MAX_CASES, MAX_MESSAGE_BYTES};
 
@@ -122,8 +121,6 @@ enum Element {
     Case,
     Other,
 }
-
-// === impl JunitReader ===
 
 impl<R: Read> JunitReader<R> {
     /// A reader that starts at the first byte of a file.
@@ -278,8 +275,6 @@ fn validate_numeric_attributes(tag: &Tag) -> Result<(), JunitError> {
     Ok(())
 }
 
-// === impl Case ===
-
 impl Case {
     /// Handles an element within the case.
     fn apply_child(&mut self, element: &str, message: &str) {
@@ -290,8 +285,6 @@ impl Case {
         self.state = state;
     }
 }
-
-// === impl CaseState ===
 
 impl CaseState {
     /// The state after reading a child element of the case. As in the bot, `<skipped>` has the highest priority, then
@@ -308,13 +301,11 @@ impl CaseState {
     }
 
     /// Whether the case ran, but did not pass.
-    #[must_use]
     pub fn is_failure(self) -> bool {
         matches!(self, Self::Failed | Self::Error)
     }
 
     /// Whether the case ran.
-    #[must_use]
     pub fn ran(self) -> bool {
         !matches!(self, Self::Skipped | Self::Pending)
     }

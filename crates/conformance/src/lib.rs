@@ -19,7 +19,6 @@
 //! and make HTTP requests, and pass in the responses. All input is untrusted, and bounded by [`limits`].
 
 pub mod catalog;
-mod compat;
 mod evidence;
 mod go;
 pub mod input;
@@ -42,5 +41,3 @@ pub use verify::{
     Verdict, VerificationReport, claimed_release, release_needing_list, urls_to_check, verify,
     verify_with,
 };
-
-pub use crate::compat::root_names::*;

@@ -1,7 +1,5 @@
 //! Upper limits for untrusted input. Real conformance submissions stay far below all of them.
 
-pub use crate::compat::limits_names::*;
-
 /// Bytes of an XML tag with its attributes. Also limits the total length of the names of all open elements.
 pub const MAX_XML_TAG_BYTES: u64 = 16 << 20;
 

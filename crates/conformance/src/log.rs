@@ -130,7 +130,6 @@ impl Log {
 
     /// Whether the log names conformance tests that passed. Without `-v`, Ginkgo prints dots, and names only the specs
     /// that did not pass.
-    #[must_use]
     pub fn is_verbose(&self) -> bool {
         self.specs
             .iter()

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-pub use crate::compat::product_names::*;
 use crate::go;
 use crate::text::decode;
 use crate::yaml::{
@@ -96,8 +95,6 @@ pub enum FieldValue {
     Nested,
 }
 
-// === impl Product ===
-
 impl Product {
     /// Reads the file.
     ///
@@ -147,19 +144,16 @@ impl Product {
 
     /// Whether this is Multibeam's `product.yaml`, from which `multibeam bundle` generates a PRODUCT.yaml. The two file
     /// names differ only by case.
-    #[must_use]
     pub fn is_multibeam_format(&self) -> bool {
         self.text("apiVersion").is_some_and(|version| version.starts_with("multibeam.dev/"))
     }
 
     /// The field with this name; the last one if there are several.
-    #[must_use]
     pub fn field(&self, name: &str) -> Option<&Field> {
         self.fields.iter().rev().find(|field| field.name == name)
     }
 
     /// The effective fields: if a name occurs several times, only its last field.
-    #[must_use]
     pub fn effective_fields(&self) -> Vec<&Field> {
         let mut names = BTreeSet::new();
         let mut fields = Vec::new();
@@ -173,17 +167,13 @@ impl Product {
     }
 
     /// The text of a field, if it has one.
-    #[must_use]
     pub fn text(&self, name: &str) -> Option<&str> {
         self.field(name)?.text()
     }
 }
 
-// === impl Field ===
-
 impl Field {
     /// The text, if there is one.
-    #[must_use]
     pub fn text(&self) -> Option<&str> {
         match &self.value {
             FieldValue::Text { text, .. } => Some(text),
@@ -191,8 +181,6 @@ impl Field {
         }
     }
 }
-
-// === impl FieldValue ===
 
 impl FieldValue {
     fn from_yaml(value: Value) -> Self {
@@ -209,13 +197,11 @@ impl FieldValue {
 
 /// Whether the bot accepts `text` as the value of a field whose name ends in `_url`: a URL with any scheme, or an
 /// absolute path.
-#[must_use]
 pub fn is_url(text: &str) -> bool {
     go::is_request_uri(text)
 }
 
 /// Whether a URL has a host, without which a browser cannot open it.
-#[must_use]
 pub fn has_host(url: &str) -> bool {
     let rest = go::url_scheme(url).and_then(|scheme| url[scheme.len()..].strip_prefix("://"));
     rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with(['/', '?', '#', ':']))
@@ -223,20 +209,17 @@ pub fn has_host(url: &str) -> bool {
 
 /// The scheme of a URL, in lower case, unless it is HTTP or HTTPS. The bot accepts all schemes, but only sends HTTP
 /// requests.
-#[must_use]
 pub fn non_http_scheme(url: &str) -> Option<String> {
     let scheme = go::url_scheme(url)?.to_ascii_lowercase();
     (!HTTP_SCHEMES.contains(&scheme.as_str())).then_some(scheme)
 }
 
 /// Whether the bot accepts a text as an e-mail address, with or without a name before it.
-#[must_use]
 pub fn is_email(text: &str) -> bool {
     go::is_email_address(text)
 }
 
 /// The file extension in a logo's URL, in lower case. `None` for a vector graphic, or if the URL has no extension.
-#[must_use]
 pub fn non_vector_extension(url: &str) -> Option<String> {
     let scheme = go::url_scheme(url)?;
     let path = url[scheme.len()..].strip_prefix("://")?.split(['?', '#']).next()?;

@@ -20,7 +20,6 @@ use paint::TextStyle;
 pub use text::rules_text;
 
 use crate::catalog::OutdatedLists;
-pub use crate::compat::report_names::*;
 use crate::rules::{Outcome, Rule, Status};
 use crate::verify::{Verdict, VerificationReport};
 
@@ -75,7 +74,6 @@ pub fn write_outdated_warning(
 }
 
 /// The worst verdict; [`Verdict::CouldNotTell`] if there are no results.
-#[must_use]
 pub fn worst_verdict(verifications: &[VerificationReport]) -> Verdict {
     verifications.iter().map(|report| report.verdict).max().unwrap_or(Verdict::CouldNotTell)
 }

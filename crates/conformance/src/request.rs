@@ -68,7 +68,6 @@ pub enum UrlAnswer {
 
 /// The release that results are claimed for, and where that comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename = "Claim")]
 pub struct ClaimedRelease {
     /// The release.
     pub minor: MinorRelease,

@@ -21,11 +21,8 @@ use outcome::OutcomeSink;
 pub use outcome::{Finding, Outcome, Status};
 pub(crate) use product::product_urls;
 pub use release::certifiable_releases;
-#[doc(hidden)]
 pub use release::check_release_qualifies;
 pub use table::{Info, Level, Origin, Rule};
-
-pub use crate::compat::rules_names::*;
 
 /// Checks all rules. Returns an outcome for each, in the order of [`Rule::ALL`].
 pub(crate) fn check(context: &RuleContext<'_>) -> Vec<Outcome> {

@@ -2,10 +2,7 @@
 
 use std::borrow::Cow;
 
-pub use crate::compat::text_names::*;
-
 /// The text of a file in UTF-8, or in UTF-16 with a byte order mark. The mark is left out.
-#[must_use]
 pub fn decode(bytes: &[u8]) -> Option<Cow<'_, str>> {
     let (unit, rest): (fn([u8; 2]) -> u16, _) = match bytes {
         [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
@@ -20,7 +17,6 @@ pub fn decode(bytes: &[u8]) -> Option<Cow<'_, str>> {
 }
 
 /// Like [`decode`], but replaces damaged characters.
-#[must_use]
 pub fn decode_lossy(bytes: &[u8]) -> Cow<'_, str> {
     decode(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes))
 }

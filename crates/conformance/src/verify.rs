@@ -53,14 +53,12 @@ pub struct VerificationReport {
 }
 
 /// Checks evidence against all rules, with the built-in lists of required tests.
-#[must_use]
 pub fn verify(evidence: &Evidence, request: &Request) -> VerificationReport {
     verify_with(evidence, request, &KnownCatalogs::default())
 }
 
 /// Checks evidence against all rules. `lists` supplies the required tests and the newest release, unless the request
 /// sets them.
-#[must_use]
 pub fn verify_with(
     evidence: &Evidence,
     request: &Request,
@@ -105,7 +103,6 @@ pub fn verify_with(
 }
 
 /// The release whose list of required tests the verification needs. `None` if the request supplies an overriding list.
-#[must_use]
 pub fn release_needing_list(evidence: &Evidence, request: &Request) -> Option<Release> {
     let needs_list = request.catalog.as_ref().is_none_or(Catalog::is_from_binary);
     claimed_release(evidence, request)
@@ -142,7 +139,6 @@ fn count_passed_required_tests(context: &RuleContext<'_>) -> Option<usize> {
 
 /// The URLs in PRODUCT.yaml. To check links, the caller requests each URL and puts the responses in
 /// [`Request::online`].
-#[must_use]
 pub fn urls_to_check(evidence: &Evidence) -> Vec<&str> {
     evidence
         .parsed_product()
@@ -150,7 +146,6 @@ pub fn urls_to_check(evidence: &Evidence) -> Vec<&str> {
 }
 
 /// The release that the results are claimed for, and how it was determined; `None` if it is unknown.
-#[must_use]
 pub fn claimed_release(evidence: &Evidence, request: &Request) -> Option<ClaimedRelease> {
     let requested = request.version;
     let requested = requested
@@ -183,15 +178,12 @@ fn verdict(outcomes: &[Outcome], strict: bool) -> Verdict {
 
 impl VerificationReport {
     /// How many findings of a level there are.
-    #[must_use]
     pub fn count(&self, level: Level) -> usize {
         let of_level = self.outcomes.iter().filter(|outcome| outcome.rule.info().level == level);
         of_level.map(|outcome| outcome.findings().len()).sum()
     }
 
     /// Whether the required tests come from a suite that is not known to be official, and may omit tests.
-    #[doc(hidden)]
-    #[must_use]
     pub fn uses_suite_list(&self) -> bool {
         let is_dropped_rule_skipped = |outcome: &Outcome| {
             outcome.rule == Rule::TestsDropped
@@ -203,8 +195,6 @@ impl VerificationReport {
     }
 
     /// A human-readable description of where the list of required tests comes from.
-    #[doc(hidden)]
-    #[must_use]
     pub fn describe_test_list(&self) -> Option<String> {
         let release = self.claim.map_or("its release".to_owned(), |claim| claim.minor.to_string());
         let list = match self.origin.as_ref()? {
@@ -224,8 +214,6 @@ impl VerificationReport {
     }
 
     /// How many of the required tests passed, and according to which list.
-    #[doc(hidden)]
-    #[must_use]
     pub fn describe_passed_tests(&self) -> String {
         let Some(list) = self.describe_test_list() else {
             return "the required tests are unknown".to_owned();
@@ -235,8 +223,6 @@ impl VerificationReport {
     }
 
     /// Why the verdict is not `verified`: one line for each rule, with its first finding.
-    #[doc(hidden)]
-    #[must_use]
     pub fn rejection_reasons(&self) -> Vec<String> {
         let reason = |outcome: &Outcome| match &outcome.status {
             Status::Broken(findings) if outcome.affects_verdict(self.strict) => {
@@ -256,7 +242,6 @@ impl VerificationReport {
 
     /// Records a violation that the caller detected by other means than reading the files, and updates the verdict. The
     /// violation is ignored if the rule already has findings.
-    #[doc(hidden)]
     pub fn add_violation(&mut self, rule: Rule, message: String) {
         let status = Status::Broken(vec![Finding { file: None, line: None, message }]);
         let is_rule_without_findings =

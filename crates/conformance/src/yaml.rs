@@ -144,8 +144,6 @@ struct OpenCollection {
     items: Vec<Node>,
 }
 
-// === impl Loader ===
-
 impl Loader {
     fn handle_event(&mut self, event: Event) -> Result<(), YamlError> {
         let line = event.start_mark.line + 1;
@@ -204,8 +202,6 @@ impl Loader {
     }
 }
 
-// === impl OpenCollection ===
-
 impl OpenCollection {
     fn close(self) -> Node {
         let value = if self.is_map {
@@ -219,8 +215,6 @@ impl OpenCollection {
     }
 }
 
-// === impl Node ===
-
 impl Node {
     /// The text of a scalar.
     pub(crate) fn text(&self) -> Option<&str> {
@@ -230,8 +224,6 @@ impl Node {
         }
     }
 }
-
-// === impl Value ===
 
 impl Value {
     /// The number of nodes nested in this value, at any depth.

@@ -121,7 +121,6 @@ impl Hub {
     /// Waits on standby at the ledger behind `aggregator`. Once no other coordinator is active, takes over all runs in
     /// progress. With `take_over`, the first claim replaces even a live coordinator. `host` appears in the clusters'
     /// run locks.
-    #[must_use]
     pub fn stand_by(
         aggregator: Endpoints,
         name: String,
@@ -163,7 +162,6 @@ impl Hub {
     }
 
     /// Registers the `coordinator_*` metrics: work in progress, and counts of assigned and lost attempts.
-    #[doc(hidden)]
     pub fn register_metrics(&self, registry: &mut Registry) {
         self.metrics.register(registry);
     }
@@ -184,20 +182,16 @@ impl Hub {
     }
 
     /// The former name of [`Hub::role_changed`].
-    #[doc(hidden)]
     pub async fn standing(&mut self) -> Option<String> {
         self.role_changed().await
     }
 
     /// This coordinator's client of the aggregators, which knows of their outages.
-    #[doc(hidden)]
-    #[must_use]
     pub fn aggregators(&self) -> &Replicas {
         &self.ledger.aggregators
     }
 
     /// Waits until this coordinator is active, then subscribes to the ids of runs as they end.
-    #[doc(hidden)]
     pub async fn subscribe_to_run_ends(&self) -> broadcast::Receiver<RunId> {
         let mut role = self.role.clone();
         loop {

@@ -53,8 +53,6 @@ struct Store {
 
 impl FilesService {
     /// The service for a coordinator of one run, which writes the files into the directories of its targets.
-    #[must_use]
-    #[doc(hidden)]
     pub fn writing_to_directories(
         coordinator: CoordinatorService,
         results: Vec<PathBuf>,
@@ -68,8 +66,6 @@ impl FilesService {
 
     /// The service for a long-running coordinator. Files that the ledger does not accept are kept in a temporary
     /// directory until the process exits.
-    #[must_use]
-    #[doc(hidden)]
     pub fn with_temporary_storage(coordinator: CoordinatorService) -> FilesServer<Self> {
         Self::writing_to_directories(coordinator, Vec::new())
     }

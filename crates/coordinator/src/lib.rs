@@ -13,7 +13,6 @@ mod attachments;
 mod catalog;
 mod clock;
 mod committer;
-mod compat;
 mod effects;
 mod election;
 mod expected_durations;
@@ -21,13 +20,11 @@ mod expected_durations;
 mod fake;
 pub mod files;
 mod hub;
-#[doc(hidden)]
 pub mod last_runs;
 mod ledger;
 mod messages;
 mod metrics;
 pub mod plan;
-#[doc(hidden)]
 pub mod progress;
 mod proxy;
 mod reconcile;
@@ -35,18 +32,15 @@ mod routes;
 mod run;
 mod service;
 pub mod spec;
+mod stored;
 mod stranded;
 mod survivors;
 mod takeover;
-#[doc(hidden)]
 pub mod worker_counts;
 mod workers;
 
 pub use election::{Hub, HubError};
 pub use proxy::ResultsProxy;
-#[doc(hidden)]
 pub use routes::coordinator_routes;
 pub use service::spec_filter::CatalogFilter;
 pub use service::{CoordinatorService, new_run_id, random_seed};
-
-pub use crate::compat::root_names::*;

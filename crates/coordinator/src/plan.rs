@@ -4,26 +4,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-#[doc(hidden)]
 pub use multibeam_forecast::Environment;
-use multibeam_forecast::{ClusterScenario, Conditions, ProcessOverheads, Scenario, TargetScenario};
+use multibeam_forecast::{ClusterScenario, ProcessOverheads, Scenario, TargetScenario};
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_history::DurationEstimator;
-use multibeam_model::compat::runs_as_ginkgo;
 use multibeam_model::load::{AUTO, Load, MAX_PROCESSES};
 use multibeam_model::plan::{BuiltInLimit, GroupPlan, TargetPlan};
 use multibeam_model::run::{ClusterSpec, Limits, RunSpec, SpecTimeout, TagLimit};
+use multibeam_model::worker_options::runs_as_ginkgo;
 use multibeam_model::{ClusterId, GroupId, TargetId};
 pub use multibeam_sched::ConcurrencyBounds;
 use multibeam_sched::Hints;
-
-pub use crate::compat::plan_names::*;
 
 /// Builds a target's plan from its groups that have at least one selected spec.
 ///
 /// Specs with identical text need care. Serial groups that share a spec text get the same `twin` number. A parallel
 /// group that shares a serial spec's text gets `avoid_first`, which keeps it off Ginkgo's process 1.
-#[must_use]
 pub fn target_plan(
     target: TargetId,
     catalog: &Catalog,
@@ -65,7 +61,6 @@ pub fn target_plan(
 }
 
 /// Like [`target_plan`], but adds the built-in concurrency limits that Kubernetes' suite needs.
-#[must_use]
 pub fn plan_with_built_in_limits(
     run: &RunSpec,
     target: TargetId,
@@ -92,7 +87,6 @@ pub fn plan_with_built_in_limits(
 }
 
 /// How much the durations of a target's groups vary, each as a fraction of the expected duration.
-#[must_use]
 pub fn relative_duration_spreads(
     catalog: &Catalog,
     durations: &DurationEstimator,
@@ -114,7 +108,6 @@ pub fn relative_duration_spreads(
 
 /// Scheduling hints for a target: each group's weight (its load on the cluster), and the parallel groups whose
 /// durations are guesses.
-#[must_use]
 pub fn target_hints(catalog: &Catalog, durations: &DurationEstimator) -> Hints {
     let mut hints = Hints::default();
     for (id, specs) in catalog.groups.iter().chain(&catalog.serial_groups).enumerate() {
@@ -153,8 +146,6 @@ pub(crate) fn container_numbers(catalog: &Catalog, plan: &TargetPlan) -> BTreeMa
 }
 
 /// Whether most selected specs have no known duration. If so, no time estimate is shown.
-#[doc(hidden)]
-#[must_use]
 pub fn has_mostly_guessed_durations(catalog: &Catalog, durations: &DurationEstimator) -> bool {
     let groups = catalog.groups.iter().chain(&catalog.serial_groups);
     let specs = groups.flat_map(|specs| selected_specs(catalog, specs));
@@ -163,15 +154,7 @@ pub fn has_mostly_guessed_durations(catalog: &Catalog, durations: &DurationEstim
     2 * guessed.count() > catalog.selected_spec_count()
 }
 
-/// The load that a forecast assumes for clusters with `processes: auto` until they are measured.
-#[must_use]
-pub fn assumed_load_conditions(run: &RunSpec) -> Conditions {
-    let auto = (0..).map(ClusterId).zip(&run.clusters).filter(|(_, spec)| spec.processes == AUTO);
-    Conditions { loads: auto.map(|(id, _)| (id, Load::ASSUMED)).collect(), hints: BTreeMap::new() }
-}
-
 /// Builds the scenario for a forecast: all targets with their plans, and the workers that the run file specifies.
-#[must_use]
 pub fn forecast_scenario(
     run: &RunSpec,
     mut plan_target: impl FnMut(TargetId) -> (TargetPlan, BTreeMap<GroupId, f64>),
@@ -252,6 +235,12 @@ fn group_id(position: usize) -> GroupId {
 
 fn to_u32(number: usize) -> u32 {
     u32::try_from(number).expect("a suite has fewer than 2^32 specs")
+}
+
+/// The load that a forecast assumes for clusters with `processes: auto` until they are measured.
+pub fn assumed_loads(run: &RunSpec) -> BTreeMap<ClusterId, Load> {
+    let auto = (0..).map(ClusterId).zip(&run.clusters).filter(|(_, spec)| spec.processes == AUTO);
+    auto.map(|(id, _)| (id, Load::ASSUMED)).collect()
 }
 
 #[cfg(test)]

@@ -29,7 +29,6 @@ pub struct ProgressService {
 
 impl ProgressService {
     /// Creates the gRPC server for a coordinator.
-    #[must_use]
     pub fn server(coordinator: CoordinatorService) -> ProgressServer<Self> {
         let questions = broadcast::Sender::new(MAX_QUEUED_MESSAGES);
         ProgressServer::new(Self {

@@ -26,7 +26,6 @@ pub struct ResultsProxy {
 
 impl ResultsProxy {
     /// Creates a proxy to `aggregator`. Log streams end when the spawner's task group starts to shut down.
-    #[must_use]
     pub fn new(aggregator: Endpoints, spawner: Spawner) -> Self {
         Self { aggregators: Replicas::new("aggregator", aggregator), spawner }
     }

@@ -9,8 +9,6 @@ use crate::files::FilesService;
 use crate::service::CoordinatorService;
 
 /// Routes to the coordinator and its files. tonic's code for a service is compiled in the crate that adds it to routes.
-#[doc(hidden)]
-#[must_use]
 pub fn coordinator_routes(service: CoordinatorService, files: FilesServer<FilesService>) -> Routes {
     let service = CoordinatorServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)

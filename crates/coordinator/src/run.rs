@@ -34,7 +34,6 @@ use multibeam_forecast::Environment;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::{Command, Decision};
 use multibeam_model::event::{Event, EventKind};
-use multibeam_model::known_failures::KnownFailures;
 use multibeam_model::link::{CoordinatorMessage, ProcessEvent};
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::record::{CatalogRecord, RunRecord};
@@ -57,7 +56,7 @@ use crate::catalog::ReceivedCatalog;
 use crate::effects::Effect;
 use crate::effects::EffectSender;
 use crate::expected_durations::ExpectedDurations;
-use crate::plan::{assumed_load_conditions, forecast_scenario};
+use crate::plan::{assumed_loads, forecast_scenario};
 
 pub(crate) use forecast::Forecast;
 use identities::ClusterIdentities;
@@ -75,7 +74,6 @@ pub(crate) struct RunSetup {
     pub(crate) run: RunId,
     pub(crate) spec: RunSpec,
     pub(crate) expected_durations: ExpectedDurations,
-    pub(crate) known_failures: KnownFailures,
     pub(crate) seed: i64,
     pub(crate) created_at: Timestamp,
     /// When the run was last resumed, if it was.
@@ -109,7 +107,6 @@ pub(crate) struct ActiveRun {
     id: RunId,
     spec: RunSpec,
     expected_durations: ExpectedDurations,
-    known_failures: KnownFailures,
     measured_durations: SpecDurationCollector,
     /// For each process, the start time of the last spec for which watchers were told what the spec is waiting for.
     last_noted_spec_start: BTreeMap<ProcessId, Timestamp>,
@@ -208,7 +205,6 @@ impl ActiveRun {
             run,
             spec,
             expected_durations,
-            known_failures,
             seed,
             created_at,
             resumed_at,
@@ -221,7 +217,7 @@ impl ActiveRun {
         let warning = expected_durations.warning.clone();
         let empty_plan = |target| (TargetPlan { target, groups: Vec::new() }, BTreeMap::new());
         let assumed_environment =
-            Environment { loads: assumed_load_conditions(&spec).loads, ..Environment::default() };
+            Environment { loads: assumed_loads(&spec), ..Environment::default() };
         let forecasts = Forecasts::new(
             forecast_scenario(&spec, empty_plan),
             assumed_environment,
@@ -265,7 +261,6 @@ impl ActiveRun {
             id: run,
             spec,
             expected_durations,
-            known_failures,
             measured_durations: SpecDurationCollector::default(),
             last_noted_spec_start: BTreeMap::new(),
             forecasts,

@@ -39,7 +39,7 @@ use crate::election::Hub;
 use crate::expected_durations::ExpectedDurations;
 use crate::messages::{HubMessage, MAX_COMPRESSED_CATALOG_BYTES};
 use crate::run::RunSetup;
-use crate::spec::{parse_known_failures, parse_run_spec};
+use crate::spec::parse_run_spec;
 use crate::takeover::SyncOnDrop;
 use crate::workers::STREAM_CAPACITY;
 
@@ -73,7 +73,6 @@ type BoxStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 impl CoordinatorService {
     /// The service for a hub.
-    #[must_use]
     pub fn new(hub: Hub, host: String) -> Self {
         let (next_stream_id, extra_history, suites) = Default::default();
         Self {
@@ -93,7 +92,6 @@ impl CoordinatorService {
     async fn create_run(&self, run: String, spec_json: Vec<u8>) -> Result<RunId, Status> {
         let _ = self.hub.require_active()?;
         let spec = self.restore_secrets(parse_run_spec(&spec_json)?);
-        let known_failures = parse_known_failures(&spec_json);
         let run = RunId(if run.is_empty() { new_run_id() } else { run });
         let seed = spec.seed.unwrap_or_else(random_seed);
         let created = self.run_created_at.unwrap_or_else(wall_time);
@@ -113,7 +111,6 @@ impl CoordinatorService {
             run: run.clone(),
             spec,
             expected_durations,
-            known_failures,
             seed,
             created_at: created,
             resumed_at: None,

@@ -2,11 +2,8 @@
 
 use std::time::Duration;
 
-use multibeam_model::known_failures::KnownFailures;
 use multibeam_model::run::RunSpec;
 use tonic::Status;
-
-pub use crate::compat::spec_names::*;
 
 /// A sanity limit for each of a run's timeouts. Run files have their own, stricter limit of one day.
 const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 86_400);
@@ -44,12 +41,6 @@ pub fn parse_run_spec(bytes: &[u8]) -> Result<RunSpec, Status> {
         }
         None => Ok(spec),
     }
-}
-
-/// Parses the known failures that were submitted with a run. A parse error gives an empty list, which is harmless: the
-/// coordinator uses known failures only to judge cluster health.
-pub(crate) fn parse_known_failures(bytes: &[u8]) -> KnownFailures {
-    serde_json::from_slice(bytes).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -18,12 +18,12 @@ use tokio::sync::{Notify, RwLock};
 use tonic::Status;
 
 use crate::catalog::ReceivedCatalog;
-use crate::compat;
 use crate::expected_durations::ExpectedDurations;
 use crate::ledger::Ledger;
 use crate::messages::{ActiveHub, HubMessage, HubRuns};
 use crate::run::RunSetup;
-use crate::spec::{parse_known_failures, parse_run_spec};
+use crate::spec::parse_run_spec;
+use crate::stored;
 
 /// How often the hub's runs are compared with the ledger's. This finds a write that took effect after its call failed.
 const SYNC_INTERVAL: Duration = Duration::from_secs(30);
@@ -133,7 +133,7 @@ async fn load_unfinished_run(
     }
     let mut spec = parse_run_spec(&record.spec)?;
     let catalogs = load_catalogs(ledger, &record, |_| true).await?;
-    compat::enable_version_queries(&mut spec, &catalogs);
+    stored::enable_version_queries(&mut spec, &catalogs);
     let expected_durations =
         ExpectedDurations::load(ledger, &Arc::<History>::default(), &spec).await?;
     let recovered = RecoveredRun::take_over(&record, spec.limits.worker_loss_timeout() + margin);
@@ -142,7 +142,6 @@ async fn load_unfinished_run(
     tracing::info!(%run, sessions, live, "taking over a run");
     Ok(Some(RunSetup {
         run: run.clone(),
-        known_failures: parse_known_failures(&record.spec),
         seed: record.seed,
         created_at: record.created,
         resumed_at: record.resumed.last().copied(),

@@ -12,7 +12,6 @@ use serde::Serialize;
 
 use crate::store::{Store, StoreError, decode_release, encode_release};
 
-pub use crate::compat::answers_names::*;
 pub use crate::store::{Cell, SqlQueryResult};
 pub use changes::{Change, Progress, changes, gate_failures, new_operations};
 pub use requests::{OperationUsage, UnmatchedRequests, UsageFilter};
@@ -46,7 +45,6 @@ pub struct Run {
 /// An API operation and its test coverage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[serde(rename = "Coverage")]
 pub struct OperationCoverage {
     /// Its name.
     pub operation: String,
@@ -84,13 +82,11 @@ pub struct OperationCoverage {
 
 impl OperationCoverage {
     /// Whether the operation is stable and part of Kubernetes.
-    #[must_use]
     pub fn is_stable(&self) -> bool {
         self.level == "stable" && !self.custom
     }
 
     /// Whether the operation needs a conformance test.
-    #[must_use]
     pub fn needs_conformance_test(&self) -> bool {
         self.is_stable() && self.not_eligible.is_none()
     }

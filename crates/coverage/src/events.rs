@@ -31,8 +31,6 @@ use open::{BoxedReader, HEAD_BYTES, peek_head};
 pub(crate) use record::AuditRecord;
 pub use record::LineError;
 
-pub use crate::compat::events_names::*;
-
 /// The limit on parser threads. More would only wait for the reader thread.
 const MAX_THREADS: usize = 8;
 

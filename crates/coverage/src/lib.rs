@@ -19,7 +19,6 @@
 //! socket, and its memory use does not grow with the size of a log.
 
 pub mod answers;
-mod compat;
 pub mod events;
 mod interner;
 pub mod live;
@@ -35,5 +34,3 @@ mod user_agent;
 mod tests;
 
 pub use store::{AuditLogSet, ImportSummary, ReleaseFallback, Store, StoreError, TruncatedFile};
-
-pub use crate::compat::root_names::*;

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use crate::answers::OperationCoverage;
-pub use crate::compat::live_names::*;
 use crate::events::{LineError, summarize_block};
 use crate::matching::Router;
 use crate::operations::{Method, Operation, all_built_in};
@@ -35,7 +34,6 @@ pub enum CoverageUpdate {
 
 impl LiveCoverage {
     /// Watches user agents that contain `agent`. `coverage` is the existing coverage by other tests.
-    #[must_use]
     pub fn new(coverage: Vec<OperationCoverage>, agent: &str) -> Self {
         let routes = coverage.iter().map(|row| {
             let method = Method::named(&row.method.to_lowercase()).unwrap_or(Method::Get);
@@ -89,19 +87,16 @@ impl LiveCoverage {
     }
 
     /// How many events were read, of all user agents.
-    #[must_use]
     pub fn events(&self) -> u64 {
         self.events
     }
 
     /// Whether the user agent has sent any request.
-    #[must_use]
     pub fn has_seen_agent(&self) -> bool {
         !self.used.is_empty() || !self.unmatched.is_empty()
     }
 
     /// Counts stable operations: `[covered before, newly covered by this test, total]`.
-    #[must_use]
     pub fn stable_operation_counts(&self) -> [usize; 3] {
         let stable = || self.coverage.iter().enumerate().filter(|(_, row)| row.is_stable());
         let before = stable().filter(|(_, row)| row.tested).count();

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeSet;
 
-pub use crate::compat::matching_names::*;
 use crate::interner::Map;
 use crate::operations::{Method, Operation, group_version};
 use crate::request::{decoded_path, is_head_request};
@@ -48,14 +47,11 @@ struct Node {
 /// The best match so far: `([fixed segment count, variable segment count], operation index)`.
 type BestRoute = Option<([usize; 2], usize)>;
 
-// === impl UnmatchedReason ===
-
 impl UnmatchedReason {
     /// All reasons.
     pub const ALL: [Self; 5] = [Self::Verb, Self::Outside, Self::Group, Self::Path, Self::Method];
 
     /// The reason in words.
-    #[must_use]
     pub const fn reason(self) -> &'static str {
         match self {
             Self::Verb => "no API server writes this verb",
@@ -67,11 +63,8 @@ impl UnmatchedReason {
     }
 }
 
-// === impl Router ===
-
 impl Router {
     /// A router whose lookups return indices into `operations`.
-    #[must_use]
     pub fn new(operations: &[Operation]) -> Self {
         Self::from_routes(
             operations.iter().map(|operation| (operation.method, operation.path.as_str())),

@@ -14,8 +14,6 @@ pub use excluded::{ExcludedOperation, excluded_operations};
 pub use lists::parse_operation_names;
 pub use openapi::{DescriptionError, OpenApiDescription};
 
-pub use crate::compat::operations_names::*;
-
 /// An HTTP method that operations have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[expect(missing_docs, reason = "the names say it")]
@@ -63,15 +61,12 @@ pub struct Operation {
     pub description: String,
 }
 
-// === impl Method ===
-
 impl Method {
     /// All methods.
     pub const ALL: [Self; 7] =
         [Self::Get, Self::Post, Self::Put, Self::Patch, Self::Delete, Self::Head, Self::Options];
 
     /// The lower-case name, as in an OpenAPI description.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Get => "get",
@@ -85,13 +80,10 @@ impl Method {
     }
 
     /// The method of that name.
-    #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|method| method.name() == name)
     }
 }
-
-// === impl Level ===
 
 impl Level {
     /// The level that a version name implies.
@@ -132,7 +124,6 @@ impl Levels {
     }
 
     /// The level of the operations at a path.
-    #[must_use]
     pub fn level(&self, path: &str) -> Level {
         match group_version(path) {
             Some((_, Some(version))) => Level::from_version(version),

@@ -16,7 +16,6 @@ use releases::render_release_progress;
 
 /// Renders the report. Operations of custom resources are left out. Within each level and category, the best-covered
 /// operations come first.
-#[must_use]
 pub fn page(summary: &Summary, coverage: &[OperationCoverage], progress: &[Progress]) -> String {
     let mut built_in: Vec<&OperationCoverage> = coverage.iter().filter(|row| !row.custom).collect();
     built_in.sort_by_key(|row| {

@@ -7,7 +7,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use crate::compat::schedule_names::*;
 use crate::events::{AuditRecord, FastEventParser, for_each_event, split_lines};
 use crate::user_agent::{process_mark, spec_in_agent};
 
@@ -74,8 +73,6 @@ pub(crate) enum RequestOwner<'a> {
     Spec(&'a str),
 }
 
-// === impl Schedule ===
-
 impl Schedule {
     /// Parses the identifier `RUN-SESSION-PROCESS-START` that Multibeam adds to the user agent of each suite process.
     /// `RUN` is the last letters and digits of the run's id, and `START` counts the starts of the process. Returns
@@ -126,8 +123,6 @@ impl Schedule {
     }
 }
 
-// === impl ProcessActivity ===
-
 impl ProcessActivity {
     /// Merges in the activity from another block of lines.
     pub(crate) fn add(&mut self, other: Self) {
@@ -167,8 +162,6 @@ impl ProcessActivity {
         Some(if period_contains([min_skew, max_skew], 0) { [0, 0] } else { [min_skew, max_skew] })
     }
 }
-
-// === impl AlignedSchedule ===
 
 impl AlignedSchedule {
     /// Attributes a request to a spec, to the run, or to neither.

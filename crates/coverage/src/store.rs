@@ -134,11 +134,8 @@ fn hint(label: &str, names: &[String]) -> String {
     }
 }
 
-// === impl StoreError ===
-
 impl StoreError {
     /// Whether the error is caused by the user's input, rather than by a storage failure.
-    #[must_use]
     pub fn is_user_error(&self) -> bool {
         match self {
             Self::Database(_) => false,
@@ -150,8 +147,6 @@ impl StoreError {
         }
     }
 }
-
-// === impl Store ===
 
 impl Store {
     /// Opens a store for reading.

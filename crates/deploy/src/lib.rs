@@ -19,7 +19,5 @@ mod manifests;
 mod plan;
 mod site;
 
-#[doc(hidden)]
 pub use plan::DeployOptions;
-#[doc(hidden)]
 pub use site::{GeneratedSite, write_site};

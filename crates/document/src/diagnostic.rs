@@ -6,7 +6,6 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::bounds::MAX_DIAGNOSTICS;
-pub use crate::compat::diagnostic_names::*;
 use crate::position::{SourcePosition, Span, printable};
 
 /// How serious a finding is. An error stops the command, and a warning does not.
@@ -115,12 +114,9 @@ pub struct Diagnostics {
     pub omitted: usize,
 }
 
-// === impl Diagnostics ===
-
 impl Diagnostics {
     /// Sorts and deduplicates findings about a file. Duplicates arise when one line is checked several times, once for
     /// each target that uses it.
-    #[must_use]
     pub fn new(file: &str, mut findings: Vec<Diagnostic>) -> Self {
         findings.sort_by_key(|d| (d.line, d.column, Reverse(d.severity)));
         let mut items: Vec<Diagnostic> = Vec::new();
@@ -145,7 +141,6 @@ impl Diagnostics {
 
     /// Adds other findings about the same file.
     #[must_use]
-    #[doc(hidden)]
     pub fn merged_with(mut self, others: Vec<Diagnostic>) -> Self {
         self.items.extend(others);
         let merged = Self::new(&self.file, self.items);
@@ -179,11 +174,8 @@ pub struct DiagnosticSink<'a> {
     items: Vec<Diagnostic>,
 }
 
-// === impl DiagnosticSink ===
-
 impl<'a> DiagnosticSink<'a> {
     /// An empty sink for a file with this name and text.
-    #[must_use]
     pub fn new(file: &'a str, text: &'a str) -> Self {
         // The YAML scanner ends lines at LF, CRLF, and a lone CR.
         let mut lines = Vec::new();
@@ -228,7 +220,6 @@ impl<'a> DiagnosticSink<'a> {
     }
 
     /// The position of a piece of the text, with its line.
-    #[doc(hidden)]
     pub fn locate(&self, span: Span) -> SourcePosition {
         let line = self.lines.get(span.start.line - 1).copied().unwrap_or_default();
         let width = line.chars().count();
@@ -248,7 +239,6 @@ impl<'a> DiagnosticSink<'a> {
     }
 
     /// Whether there are errors of this kind so far.
-    #[doc(hidden)]
     pub fn has_error(&self, code: Code) -> bool {
         self.items.iter().any(|d| d.severity == Severity::Error && d.code == code)
     }
@@ -261,7 +251,6 @@ impl<'a> DiagnosticSink<'a> {
 
 impl SourcePosition {
     /// A finding about the text at this position.
-    #[must_use]
     pub fn finding(
         &self,
         severity: Severity,

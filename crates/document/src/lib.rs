@@ -9,7 +9,6 @@
 
 pub mod bounds;
 mod check;
-mod compat;
 pub mod diagnostic;
 mod format;
 pub mod human;
@@ -27,5 +26,3 @@ pub use parse::{declares_kind, parse, parse_best_effort};
 pub use position::SourcePosition;
 pub use render::Styles;
 pub use schema::{schema, schema_text};
-
-pub use crate::compat::root_names::*;

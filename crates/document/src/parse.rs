@@ -58,7 +58,6 @@ pub fn parse_best_effort<T>(
 }
 
 /// Whether the file's `kind` is that of the format, whatever else is wrong with the file.
-#[must_use]
 pub fn declares_kind(format: &Format, bytes: &[u8]) -> bool {
     if bytes.len() > MAX_FILE_BYTES {
         return false;

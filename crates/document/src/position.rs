@@ -23,7 +23,6 @@ pub struct Span {
 
 impl Span {
     /// A single character.
-    #[must_use]
     pub fn at(line: usize, column: usize) -> Span {
         let start = Pos { line, column };
         Span { start, end: Pos { line, column: column + 1 } }

@@ -10,7 +10,6 @@ use crate::table::{AUTO, OFF, Object, Ty};
 /// The JSON schema (draft 2020-12) of a format, for editors and for programs that write such files. The schema is less
 /// strict than the parser: it omits custom checks of strings (`Ty::Ruled`), the bounds of durations, and constraints
 /// between values.
-#[must_use]
 pub fn schema(format: &Format, id: &str, title: &str) -> Value {
     let mut root = object_schema(format.root);
     let map = root.as_object_mut().expect("an object's schema is a JSON object");
@@ -21,7 +20,6 @@ pub fn schema(format: &Format, id: &str, title: &str) -> Value {
 }
 
 /// A schema as the text of a file.
-#[must_use]
 pub fn schema_text(schema: &Value) -> String {
     let mut text = serde_json::to_string_pretty(schema).expect("a JSON value always serializes");
     text.push('\n');

@@ -1,7 +1,6 @@
 //! Describes a YAML format as a table of keys. Both validation and the JSON schema use this table, so that they cannot
 //! disagree.
 
-pub use crate::compat::table_names::*;
 use crate::human::{ByteSize, HumanDuration};
 
 /// A mapping with known keys.

@@ -16,7 +16,6 @@ use multibeam_probe::needs::{Checkup, OWN_PODS_NEED_ID, UnmetNeed};
 use multibeam_probe::suspicion::Suspicions;
 use regex::Regex;
 
-pub use crate::compat::cause_names::*;
 pub use crate::failure_patterns::{
     ADMISSION_REJECTION_PATTERN, ADMISSION_SPEC_PATTERN, TIMEOUT_MESSAGE,
 };
@@ -77,10 +76,11 @@ pub struct ProvenCause {
 }
 
 /// Everything that workers observed about a failed spec and its cluster, including after the failure.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct FailureObservations<'a> {
+    /// The spec's own objects.
     pub spec: &'a FailedSpecEvidence,
+    /// Its cluster, over the whole run.
     pub cluster: &'a Evidence,
     /// The unmet requirements that the spec's own objects show.
     pub unmet: &'a [UnmetNeed],
@@ -93,8 +93,6 @@ pub struct FailureObservations<'a> {
 
 /// The cause of the named spec's failure. Only this function ranks the sources of evidence: known patterns in messages
 /// and events, obstacles (reasons why objects are stuck), unmet cluster requirements, and probe results.
-#[doc(hidden)]
-#[must_use]
 pub fn explain_failure(
     spec_name: &str,
     failure: ReportedFailure<'_>,
@@ -190,7 +188,6 @@ fn repeated_rejection(name: &str, failure: ReportedFailure<'_>) -> Option<Proven
 
 /// Finds a cause in pods, nodes, or the network. `cluster` has all evidence from the cluster, including after the
 /// failure.
-#[must_use]
 pub fn find_infrastructure_cause(
     failure: ReportedFailure<'_>,
     spec: &FailedSpecEvidence,
@@ -244,7 +241,6 @@ fn lost_node(
 /// The title of the cluster fault that an obstacle (the reason why an object is stuck) indicates. `None` if it
 /// indicates no fault, or if the named spec may provoke it on purpose, as specs named "should fail" or "Should fail"
 /// do.
-#[must_use]
 pub fn obstacle_title(obstacle: &Obstacle, spec: &str) -> Option<TitleAndAdvice> {
     let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| obstacle.detail.contains(phrase));
     Some(match obstacle.kind {
@@ -274,8 +270,6 @@ pub fn obstacle_title(obstacle: &Obstacle, spec: &str) -> Option<TitleAndAdvice>
 }
 
 /// Whether the spec with this name sets up admission itself.
-#[doc(hidden)]
-#[must_use]
 pub fn is_admission_spec(spec: &str) -> bool {
     ADMISSION_SPEC.is_match(spec)
 }

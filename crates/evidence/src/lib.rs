@@ -9,11 +9,9 @@
 //! When in doubt, it reports no cause.
 
 pub mod cause;
-mod compat;
 mod failure_patterns;
 mod incidents;
 pub mod message;
-#[doc(hidden)]
 pub mod objects;
 pub mod obstacle;
 pub mod record;
@@ -28,8 +26,6 @@ mod tests;
 use multibeam_probe::state::{container_statuses, json_items, json_str, status_condition};
 use serde_json::Value;
 
-pub use crate::compat::root_names::*;
-
 /// Nanoseconds in a second.
 pub const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
@@ -41,3 +37,4 @@ fn name(object: &Value) -> &str {
 fn compile_regex(text: &str) -> regex::Regex {
     regex::Regex::new(text).expect("the patterns are constants, and tests compile them")
 }
+pub use multibeam_probe::needs::UnmetNeed;

@@ -5,7 +5,6 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-pub use crate::compat::message_names::*;
 use crate::compile_regex;
 
 /// How many lines of an object are kept.
@@ -30,7 +29,6 @@ static GO_FIELD: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Reduces each object dumped in `message` to its name, node, and state.
-#[must_use]
 pub fn condense_object_dumps(message: &str) -> Cow<'_, str> {
     if !message.contains("metadata:") && !message.contains("ManagedFields:") {
         return message.into();

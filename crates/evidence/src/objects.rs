@@ -18,7 +18,6 @@ pub const MAX_RECONCILE_SECONDS: i64 = 25;
 const EVICTING_TAINT: &str = "kubernetes.io/e2e-evict-taint-key";
 
 /// The unmet requirements that a spec's pods show, including deleted pods.
-#[must_use]
 pub fn unmet_requirements_in_pods(snapshot: &Snapshot) -> Vec<UnmetNeed> {
     let mut problems = Vec::new();
     for pod in &snapshot.pods {
@@ -127,7 +126,6 @@ fn kubelet_complaint(pod: &Value) -> Option<(&'static str, String)> {
 /// The unmet requirement shown by an object that was read just after the failure. `reconcile_cutoff` is the RFC 3339
 /// time [`MAX_RECONCILE_SECONDS`] ago. Objects that the suite process wrote are recognized by a field manager that ends
 /// with `manager_suffix`.
-#[must_use]
 pub fn unmet_requirement_in_object(
     object: &Value,
     reconcile_cutoff: &str,

@@ -40,7 +40,6 @@ static NO_NODE_CAPACITY: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The obstacles of a spec's objects, including deleted ones. The most informative comes first.
-#[must_use]
 pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
     let mut result = Vec::new();
     let mut add = |object: String, node: &str, until, (kind, detail): (Kind, String)| {

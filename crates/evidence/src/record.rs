@@ -6,8 +6,6 @@ use multibeam_probe::needs::{Checkup, UnmetNeed};
 use multibeam_probe::suspicion::Suspicions;
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::record_names::*;
-
 /// The version of the format.
 pub const FORMAT: u32 = 1;
 
@@ -32,40 +30,20 @@ pub struct Evidence {
     pub incidents: Vec<Incident>,
     /// The results so far of the probes: test pods that check the cluster's health.
     pub probes: Vec<ProbeDiagnosis>,
-}
-
-/// The part of the file that lists unmet cluster requirements.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RequirementEvidence {
     /// The unmet requirements that the failed spec's own objects and namespace show.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unmet: Vec<UnmetNeed>,
     /// The results of the cluster's requirement checks so far.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[serde(rename = "checkups")]
+    #[serde(skip_serializing_if = "Vec::is_empty", rename = "checkups")]
     pub requirement_checks: Vec<Checkup>,
     /// The faults that the latest probe suspects, but has not confirmed. `None` if no probe has ever suspected any.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[serde(rename = "suspicions")]
+    #[serde(skip_serializing_if = "Option::is_none", rename = "suspicions")]
     pub suspected_faults: Option<Suspicions>,
-}
-
-/// The whole file.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct EvidenceFile {
-    #[serde(flatten)]
-    pub evidence: Evidence,
-    #[serde(flatten)]
-    pub requirements: RequirementEvidence,
 }
 
 /// A failed spec and its objects in the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[serde(rename = "Spec")]
 pub struct FailedSpecEvidence {
     /// The full text of the spec.
     pub name: String,
@@ -198,20 +176,6 @@ pub enum EvidenceReadError {
     Format(u32),
 }
 
-// === impl EvidenceFile ===
-
-impl EvidenceFile {
-    /// Reads the file.
-    ///
-    /// # Errors
-    /// If it is damaged, or has another format.
-    pub fn read(json: &[u8]) -> Result<Self, EvidenceReadError> {
-        Ok(Self { evidence: Evidence::read(json)?, requirements: serde_json::from_slice(json)? })
-    }
-}
-
-// === impl Evidence ===
-
 impl Evidence {
     /// Reads the file.
     ///
@@ -227,7 +191,6 @@ impl Evidence {
     }
 
     /// Merges observations of the same cluster from another time or another worker.
-    #[doc(hidden)]
     pub fn merge(&mut self, other: &Self) {
         for incident in &other.incidents {
             // Two workers notice the same thing at slightly different times.
@@ -248,28 +211,21 @@ impl Evidence {
     }
 }
 
-// === impl Obstacle ===
-
 impl Obstacle {
     /// The obstacle in words, such as `pod web-0 on west-1: cannot pull kitten:1.8`.
-    #[must_use]
     pub fn text(&self) -> String {
         let on = if self.node.is_empty() { "" } else { " on " };
         format!("{}{on}{}: {}", self.object, self.node, self.detail)
     }
 }
 
-// === impl Incident ===
-
 impl Incident {
     /// Whether a part of the incident falls between two times.
-    #[must_use]
     pub fn is_during(&self, from: Timestamp, to: Timestamp) -> bool {
         self.from <= to && self.to.is_none_or(|end| end >= from)
     }
 
     /// The incident in words, such as `node west-1 was not ready (Kubelet stopped posting node status.)`.
-    #[must_use]
     pub fn text(&self) -> String {
         let Self { node, pod, detail, .. } = self;
         let on = if node.is_empty() { "" } else { " on " };

@@ -5,7 +5,6 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-pub use crate::compat::signs_names::*;
 use crate::failure_patterns::{
     ADMISSION_REJECTION_PATTERN, ADMISSION_SPEC_PATTERN, TIMEOUT_MESSAGE,
 };
@@ -13,11 +12,13 @@ use crate::obstacle::MISSING_IMAGE;
 use crate::{compile_regex, titles};
 
 /// An event that a failed spec has printed.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct PrintedEvent<'a> {
+    /// The object that the event is about.
     pub object: &'a str,
+    /// The event's reason, such as `FailedMount`.
     pub reason: &'a str,
+    /// The event's text.
     pub message: &'a str,
 }
 
@@ -248,27 +249,20 @@ static COMPILED_SIGNATURES: LazyLock<Vec<(&'static FailureSignature, [Regex; 3])
             .collect()
     });
 
-// === impl FailureSignature ===
-
 impl FailureSignature {
     /// Whether the API server or etcd did not answer the suite. The state of the spec's pods is then irrelevant.
-    #[must_use]
-    #[doc(hidden)]
     pub fn is_control_plane_outage(&self) -> bool {
         [ETCD_TITLE, API_SERVER_TITLE].contains(&self.title)
     }
 }
 
 /// All known failure signatures.
-#[doc(hidden)]
 pub fn all_signatures() -> impl Iterator<Item = &'static FailureSignature> {
     SIGNATURES.iter()
 }
 
 /// The signature that matches the named spec's failure. The message takes precedence. Events are used only to explain a
 /// timeout.
-#[doc(hidden)]
-#[must_use]
 pub fn find_signature(
     name: &str,
     message: &str,

@@ -62,7 +62,6 @@ impl Snapshot {
     }
 
     /// A summary of each pod.
-    #[must_use]
     pub fn pods(&self) -> Vec<Pod> {
         let summarize = |WatchedObject { value: pod, .. }: &WatchedObject| {
             let mut parts = vec![json_str(&pod["status"]["phase"]).to_owned()];
@@ -82,7 +81,6 @@ impl Snapshot {
     }
 
     /// A summary of each Service.
-    #[must_use]
     pub fn services(&self) -> Vec<Service> {
         let summarize = |WatchedObject { value, .. }: &WatchedObject| Service {
             name: name(value).to_owned(),
@@ -106,8 +104,6 @@ impl Snapshot {
     }
 
     /// The logs of all containers, beginning with pods that are not ready.
-    #[must_use]
-    #[doc(hidden)]
     pub fn log_sources(&self) -> Vec<LogSource> {
         let mut pods: Vec<&WatchedObject> = self.pods.iter().collect();
         pods.sort_by_key(|pod| status_condition(&pod.value, "Ready")["status"] == "True");
@@ -132,8 +128,6 @@ impl Snapshot {
 
     /// The pods, Services, and nodes as Kubernetes `List`s, each with the name of the file to save it in. Empty lists
     /// are left out.
-    #[must_use]
-    #[doc(hidden)]
     pub fn object_lists_by_file(&self) -> Vec<(&'static str, Value)> {
         let services =
             self.services.iter().map(|service| &service.value).chain(&self.endpoint_slices);
@@ -151,7 +145,6 @@ impl Snapshot {
     }
 
     /// The events as text, one in each line.
-    #[must_use]
     pub fn events(&self) -> String {
         let line = |event: &Value| {
             let [kind, reason, message] =

@@ -9,7 +9,6 @@ use multibeam_model::Timestamp;
 use multibeam_probe::admission::{AdmissionChange, added_fields};
 use serde_json::Value;
 
-pub use crate::compat::store_names::*;
 use crate::incidents::SystemHealth;
 use crate::record::Incident;
 use crate::snapshot::{Snapshot, WatchedObject};
@@ -89,7 +88,6 @@ impl Store {
     }
 
     /// Forgets the namespaces that a suite process has deleted before this time.
-    #[doc(hidden)]
     pub fn evict_deleted_namespaces(&mut self, owner: &str, before: Timestamp) {
         self.namespaces.retain(|_, namespace| {
             namespace.owner != owner || namespace.deleted_at.is_none_or(|at| at >= before)
@@ -97,8 +95,6 @@ impl Store {
     }
 
     /// The namespaces in which objects of this kind are of interest; `None` for kinds without namespaces.
-    #[must_use]
-    #[doc(hidden)]
     pub fn watched_namespaces(&self, resource: Resource) -> Option<Vec<String>> {
         let system = (resource == Resource::Pods).then(|| SYSTEM_NAMESPACE.to_owned());
         let live = self.namespaces.iter().filter(|(_, namespace)| namespace.deleted_at.is_none());
@@ -168,7 +164,6 @@ impl Store {
     }
 
     /// Starts a relist: all objects of this kind are about to be put again.
-    #[doc(hidden)]
     pub fn start_relist(&mut self, resource: Resource) {
         let key = |namespace_name: &str, name: &String| (namespace_name.to_owned(), name.clone());
         let mut cached = BTreeSet::new();
@@ -188,7 +183,6 @@ impl Store {
     }
 
     /// Ends the relist that [`Self::start_relist`] started. Objects that were not put again count as deleted.
-    #[doc(hidden)]
     pub fn finish_relist(&mut self, resource: Resource, now: Timestamp) {
         for (namespace_name, name) in self.unseen.remove(&resource).unwrap_or_default() {
             self.remove(resource, &namespace_name, &name, now);
@@ -197,7 +191,6 @@ impl Store {
 
     /// The namespaces of one spec. `owner` is the suite process that runs the spec, and `since` is the spec's start
     /// time.
-    #[must_use]
     pub fn namespaces_of(&self, owner: &str, since: Timestamp) -> Vec<String> {
         let names_where = |predicate: &dyn Fn(&Namespace) -> bool| -> Vec<String> {
             let owned = self
@@ -220,7 +213,6 @@ impl Store {
     }
 
     /// The cached objects of these namespaces, and the nodes of their pods.
-    #[must_use]
     pub fn snapshot(&self, namespaces: Vec<String>, now: Timestamp) -> Snapshot {
         let mut snapshot = Snapshot { at: now, ..Snapshot::default() };
         for namespace in namespaces.iter().filter_map(|name| self.namespaces.get(name)) {
@@ -263,7 +255,6 @@ impl Store {
     }
 
     /// The problems with nodes and system pods so far.
-    #[must_use]
     pub fn incidents(&self, now: Timestamp) -> Vec<Incident> {
         self.system.incidents(now).cloned().collect()
     }

@@ -1,8 +1,6 @@
 //! Headlines and advice for failure causes that can be detected both in the cluster and in a failure message. Failures
 //! with the same title are grouped.
 
-pub use crate::compat::titles_names::*;
-
 /// A headline, and advice on where to look.
 pub type TitleAndAdvice = (&'static str, &'static str);
 

@@ -5,14 +5,12 @@ use std::time::Duration;
 
 /// The exit status of a command that stopped early because its output pipe was closed. Shells report the same status
 /// for SIGPIPE.
-#[doc(hidden)]
 pub const BROKEN_PIPE_EXIT_STATUS: u8 = 141;
 
 const RETRY_DELAY: Duration = Duration::from_millis(2);
 
 /// A writer that retries on `WouldBlock`. It does not clear `O_NONBLOCK`, because other processes share the file.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct BlockingWriter<W>(pub W);
 
 impl<W: Write> BlockingWriter<W> {

@@ -8,7 +8,6 @@
 mod archive;
 mod blocking;
 mod gzip;
-#[doc(hidden)]
 pub mod output;
 mod output_dir;
 mod private;

@@ -18,7 +18,6 @@ pub fn read_at_most(input: impl Read, max: u64) -> io::Result<Option<Vec<u8>>> {
 
 /// A reader that adds the number of bytes read to a counter, for example to measure a decompressor's compression ratio.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct ByteCountingReader<'a, R>(pub R, pub &'a Cell<u64>);
 
 impl<R: Read> Read for ByteCountingReader<'_, R> {

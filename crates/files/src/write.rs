@@ -19,7 +19,6 @@ pub struct AtomicFile<'a> {
 
 /// The temporary file with the new content of an [`AtomicFile`]. Dropping this value deletes that file, unless it was
 /// committed.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct PendingFile<'a> {
     /// The open temporary file.
@@ -30,12 +29,9 @@ pub struct PendingFile<'a> {
     is_committed: bool,
 }
 
-// === impl AtomicFile ===
-
 impl<'a> AtomicFile<'a> {
     /// Prepares to write `path` through a uniquely named, hidden `.part` file in the same directory, so that concurrent
     /// writers do not collide.
-    #[doc(hidden)]
     pub fn with_unique_temp(path: &'a Path) -> Self {
         Self { path, temporary: None, mode: None, is_synced: false }
     }
@@ -69,7 +65,6 @@ impl<'a> AtomicFile<'a> {
     }
 
     /// Creates the temporary file, for callers that cannot write from a closure.
-    #[doc(hidden)]
     pub fn begin(self) -> io::Result<PendingFile<'a>> {
         let mut options = File::options();
         options.write(true).create_new(true).mode(self.mode.unwrap_or(0o666));
@@ -101,8 +96,6 @@ fn next_name() -> String {
     format!(".{}-{}.part", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
 }
 
-// === impl PendingFile ===
-
 impl PendingFile<'_> {
     /// Renames the temporary file to its final path. After an error, the content is still at [`Self::temporary_path`].
     pub fn commit(&mut self) -> io::Result<()> {
@@ -115,7 +108,6 @@ impl PendingFile<'_> {
     }
 
     /// The path of the temporary file.
-    #[must_use]
     pub fn temporary_path(&self) -> &Path {
         &self.temporary
     }

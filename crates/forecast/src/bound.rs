@@ -11,7 +11,6 @@ use multibeam_model::plan::TargetPlan;
 /// Let `P` be the total duration of the parallel groups, `S` that of the serial ones, `N` the number of
 /// processes, and `K` the number of clusters. Then the limit is `max(longest parallel group, P/N) + S` on one
 /// cluster, because nothing runs next to a serial group, and `max(longest group, (P/N + S)/K)` on several.
-#[must_use]
 pub fn uniform_lower_bound(plan: &TargetPlan, clusters: u32, processes: u32) -> Option<Duration> {
     lower_bound(plan, &vec![processes; clusters as usize])
 }

@@ -69,7 +69,6 @@ pub struct TargetForecast {
 
 impl TargetForecast {
     /// The expected time as a multiple of the theoretical lower bound.
-    #[must_use]
     pub fn ratio(&self) -> f64 {
         self.expected.as_secs_f64() / self.limit.as_secs_f64().max(0.001)
     }
@@ -232,7 +231,6 @@ impl Environment {
     }
 
     /// Whether the high end of a target's range is meaningful. On a shared host it depends on the host's unknown speed.
-    #[must_use]
     pub fn has_reliable_high_estimate(
         &self,
         target: &TargetScenario,
@@ -283,7 +281,6 @@ impl Environment {
 }
 
 /// How many groups [`initial_forecasts`] simulates at most, which determines how long a call takes.
-#[must_use]
 pub fn max_simulated_groups(scenario: &Scenario) -> usize {
     let groups = scenario.group_count();
     groups * (2 + sample_count(groups, Duration::MAX))
@@ -302,7 +299,6 @@ impl Scenario {
     ///
     /// # Errors
     /// If a target has no cluster or no process.
-    #[doc(hidden)]
     pub fn check(&self) -> Result<(), ForecastError> {
         for (id, target) in self.targets() {
             let clusters: Vec<_> = clusters_of(self, id).collect();

@@ -6,7 +6,6 @@
 //! is pure: it reads no clock and does no I/O, and the same scenario gives the same result.
 
 mod bound;
-mod compat;
 mod forecast;
 mod orders;
 mod process;
@@ -19,7 +18,6 @@ mod throughput;
 mod workers;
 
 pub use bound::uniform_lower_bound;
-pub use compat::Conditions;
 pub use forecast::{
     Forecast, ForecastError, TargetForecast, WHAT_IF_EXTRA_PROCESSES, expected_run, forecast,
     initial_forecasts, max_simulated_groups,
@@ -36,9 +34,6 @@ pub use scenario::{
     ClusterScenario as ClusterScene, Scenario as Scene, TargetScenario as TargetScene,
 };
 
-#[doc(hidden)]
 pub use {
     remaining::remaining_times_with_throughput, scenario::Environment, throughput::Throughput,
 };
-
-pub use crate::compat::root_names::*;

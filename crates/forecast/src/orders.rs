@@ -53,7 +53,6 @@ pub enum ProcessAction {
 
 impl PendingOrders {
     /// Applies an order. Returns the event that the process responds with, if any.
-    #[doc(hidden)]
     pub fn apply(&mut self, order: ProcessOrder) -> Option<ProcessEvent> {
         match order {
             ProcessOrder::Start(_) => {}
@@ -74,7 +73,6 @@ impl PendingOrders {
     }
 
     /// Whether a stop order interrupts the running group. The mildest mode, `Recall`, lets that group finish.
-    #[must_use]
     pub fn is_interrupted(&self) -> bool {
         self.stop > Some(StopMode::Recall)
     }

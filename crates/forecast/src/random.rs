@@ -6,11 +6,8 @@ use std::f64::consts::TAU;
 #[derive(Clone, Debug)]
 pub struct SeededRng(pub u64);
 
-// === impl SeededRng ===
-
 impl SeededRng {
     /// The next 64 bits.
-    #[doc(hidden)]
     pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;

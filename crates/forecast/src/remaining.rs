@@ -21,7 +21,6 @@ use crate::throughput::Throughput;
 /// to report their processes after a coordinator failover.
 ///
 /// `scenario` is the run as it was planned. Only its groups and its costs are used.
-#[must_use]
 pub fn remaining_times(
     scheduler: &Scheduler,
     scenario: &Scenario,
@@ -33,7 +32,6 @@ pub fn remaining_times(
 /// Like [`remaining_times`], except for targets whose clusters run at their concurrency limit. For those, the end of
 /// the parallel specs is estimated from the measured throughput, and only the time after that comes from the
 /// simulation.
-#[must_use]
 pub fn remaining_times_with_throughput(
     throughput: &Throughput,
     scheduler: &Scheduler,

@@ -25,7 +25,6 @@ pub struct Scenario {
 }
 
 /// Optional data on loads, hosts, and groups that refines a [`Scenario`].
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Environment {
     /// The measured load of each cluster with `processes: auto`, assumed constant for the whole run.
@@ -82,7 +81,6 @@ pub struct ProcessOverheads {
 
 impl Environment {
     /// Whether a cluster of a target shares its host. The speed of that host is not known before the run.
-    #[must_use]
     pub fn is_on_shared_host(&self, target: &TargetScenario) -> bool {
         target.clusters.iter().any(|cluster| self.shares_host(*cluster))
     }
@@ -96,13 +94,11 @@ impl Environment {
 
 impl ClusterScenario {
     /// A cluster with one worker.
-    #[must_use]
     pub fn new(name: &str, slots: u32) -> Self {
         Self { name: name.to_owned(), workers: vec![slots], pace: 100, dies: None }
     }
 
     /// How many processes the cluster's workers offer.
-    #[must_use]
     pub fn slots(&self) -> u32 {
         self.workers.iter().sum()
     }
@@ -131,8 +127,6 @@ impl ProcessOverheads {
 
 impl Scenario {
     /// The total number of groups.
-    #[must_use]
-    #[doc(hidden)]
     pub fn group_count(&self) -> usize {
         self.targets.iter().map(|target| target.plan.groups.len()).sum()
     }
@@ -143,8 +137,6 @@ impl Scenario {
     }
 
     /// The scheduler's configuration for this scenario.
-    #[must_use]
-    #[doc(hidden)]
     pub fn scheduler_config(&self) -> SchedulerConfig {
         let target = |target: &TargetScenario| SchedulerTarget {
             name: target.name.clone(),

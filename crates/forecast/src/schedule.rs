@@ -59,7 +59,6 @@ pub struct ProcessLifetime {
 
 impl GroupExecution {
     /// The duration of the execution.
-    #[must_use]
     pub fn length(&self) -> Duration {
         self.to.saturating_sub(self.from)
     }
@@ -67,7 +66,6 @@ impl GroupExecution {
 
 impl SimulatedRun {
     /// When the whole run is over.
-    #[must_use]
     pub fn end(&self) -> Duration {
         self.ends.values().max().copied().unwrap_or_default()
     }

@@ -46,14 +46,12 @@ pub(crate) enum Event {
 }
 
 /// Simulates a run. `None` if it would never end, which the scheduler's own limits should make impossible.
-#[must_use]
 pub fn simulate(scenario: &Scenario, durations: &ActualDurations) -> Option<SimulatedRun> {
     Environment::default().simulate(scenario, durations)
 }
 
 impl Environment {
     /// [`simulate`] in this environment.
-    #[must_use]
     pub fn simulate(
         &self,
         scenario: &Scenario,
@@ -72,7 +70,6 @@ impl Environment {
     }
 
     /// Snapshots of a simulated run's scheduler at the ascending `times`, until the run is over.
-    #[must_use]
     pub fn scheduler_snapshots(
         &self,
         scenario: &Scenario,
@@ -92,7 +89,6 @@ impl Environment {
 
 /// Simulates a run, and returns all inputs of the scheduler with their times. A scheduler that gets the same
 /// inputs makes the same decisions.
-#[must_use]
 pub fn record_scheduler_inputs(
     scenario: &Scenario,
     durations: &ActualDurations,
@@ -122,8 +118,6 @@ pub(crate) struct Simulation<'a> {
     /// After this many events, the run counts as endless.
     pub(crate) max_events: u64,
 }
-
-// === impl Simulation ===
 
 impl<'a> Simulation<'a> {
     /// A simulation of a whole run.
@@ -279,8 +273,6 @@ impl<'a> Simulation<'a> {
             Event::KillCluster(cluster) => self.kill_cluster(cluster),
         }
     }
-
-    // === the scheduler's side ===
 
     fn send_input(&mut self, input: Input) {
         self.result.inputs += 1;

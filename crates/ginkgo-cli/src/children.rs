@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind};
-use multibeam_worker::internal::parent_pids;
+use multibeam_worker::parent_pids;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::process::Command;

@@ -17,7 +17,7 @@ use multibeam_runner::suites::{cache, discovery};
 use multibeam_runner::{Error, ErrorKind, Event, Location, ReportFeedItem, Run, SpecReportFeed};
 use multibeam_state::{observe_phase, was_executed_in};
 use multibeam_text::ci::escape_ci_commands;
-use multibeam_worker::internal::progress_reports;
+use multibeam_worker::progress_reports;
 
 use crate::cache::remove_old_runs;
 use crate::context::GinkgoCliContext;

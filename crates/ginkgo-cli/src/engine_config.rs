@@ -131,6 +131,7 @@ pub(crate) async fn engine_run_config(
         limits,
         matrix_junit: false,
         disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
+        known_failures: Vec::new(),
         pods: None,
     };
     Ok(EngineRunConfig {

@@ -20,7 +20,6 @@ mod builds;
 mod cache;
 mod children;
 mod command;
-mod compat;
 mod context;
 mod direct;
 mod engine;
@@ -54,7 +53,6 @@ use self::project::{GoModule, delegate_to_ginkgo};
 use self::record::{InvocationRecord, requested_results_dir};
 use self::release::GinkgoRelease;
 use self::reports::OutputFiles;
-pub use crate::compat::root_names::*;
 
 const USAGE: &str = "\
 Runs Ginkgo suites with the flags of the ginkgo command, and can be symlinked as ginkgo.

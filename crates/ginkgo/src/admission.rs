@@ -8,7 +8,6 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::catalog::{Catalog, ReadError};
-pub use crate::compat::admission_names::*;
 use crate::dryrun::{DryRun, DryRunError};
 
 /// The discovery results that are stored when a target (a cluster configuration under test) is admitted to a run.
@@ -38,7 +37,6 @@ pub enum DiscoveryRecordError {
 
 impl DiscoveryRecord {
     /// Encodes a record for storage. `dry_run` is the dry run's JSON report, as the suite wrote it.
-    #[must_use]
     pub fn encode(catalog: &Catalog, dry_run: &[u8]) -> Vec<u8> {
         let catalog = catalog.to_json();
         let mut bytes = format!("{}\n", catalog.len()).into_bytes();
@@ -62,7 +60,6 @@ impl DiscoveryRecord {
     ///
     /// # Errors
     /// As for [`Self::decode`].
-    #[doc(hidden)]
     pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DiscoveryRecordError> {
         Ok(Catalog::from_json(split_record(bytes)?.0)?)
     }

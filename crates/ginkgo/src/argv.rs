@@ -20,7 +20,6 @@ pub(crate) use patterns::compact_skip_patterns;
 pub use patterns::{exact_skip_patterns, quote_meta};
 
 pub use self::filters::Filters;
-pub use crate::compat::argv_names::*;
 
 /// Maximum length of an argument, in bytes. Linux accepts 128 KiB, including the final NUL; this leaves a margin.
 pub const MAX_ARGUMENT_BYTES: usize = 100 * 1024;
@@ -213,7 +212,6 @@ impl SuiteOptions {
 
     /// The arguments of a dry run, which lists all specs in the JSON file `report`. Even in a dry run, Ginkgo runs the
     /// suite's reporting nodes, such as `ReportAfterSuite`.
-    #[doc(hidden)]
     pub fn dry_run_args(&self, report: &str, seed: i64) -> Vec<String> {
         let mode_args = ["--ginkgo.dry-run".to_owned(), format!("--ginkgo.json-report={report}")];
         self.discovery_args(mode_args, seed)
@@ -221,7 +219,6 @@ impl SuiteOptions {
 
     /// The arguments of a quiet probe, which lists the specs without running any of the suite's nodes, not even
     /// reporting nodes. The suite runs as process 1 of 2, with the user's filters.
-    #[doc(hidden)]
     pub fn quiet_probe_args(&self, host: &str, seed: i64) -> Vec<String> {
         let mode_args = [
             "--ginkgo.parallel.process=1".to_owned(),
@@ -232,8 +229,6 @@ impl SuiteOptions {
     }
 
     /// The same options, but with all specs skipped, whatever the other filters are.
-    #[must_use]
-    #[doc(hidden)]
     pub fn with_all_specs_skipped(&self) -> Self {
         // `.` matches every spec: Ginkgo matches against the suite description, a space, and the spec's text, which
         // together are never empty.
@@ -253,7 +248,6 @@ impl SuiteOptions {
     }
 
     /// The same options, but with `--ginkgo.randomize-all`.
-    #[must_use]
     pub fn shuffled(&self) -> Self {
         Self { randomize_all: true, ..self.clone() }
     }
@@ -279,7 +273,6 @@ impl SuiteOptions {
 
     /// The arguments that decide, together with the binary, which specs there are, which are selected, and
     /// their order. Runs can share results only if these arguments are the same.
-    #[doc(hidden)]
     pub fn identifying_args(&self, seed: i64) -> Vec<String> {
         self.selection_args(seed, &[])
     }
@@ -308,7 +301,6 @@ impl SuiteOptions {
 
     /// The arguments of a plain probe, the fallback if a quiet probe is impossible: process 1 of 2, with a focus that
     /// matches no spec.
-    #[doc(hidden)]
     pub fn plain_probe_args(&self, host: &str, seed: i64, randomize_all: bool) -> Vec<String> {
         let filters = Filters { focus: vec![MATCHES_NOTHING.to_owned()], ..Filters::default() };
         self.process_args(&ProcessSettings {
@@ -324,7 +316,6 @@ impl SuiteOptions {
     }
 
     /// The arguments of a suite process that runs specs.
-    #[doc(hidden)]
     pub fn process_args(&self, settings: &ProcessSettings<'_>) -> Vec<String> {
         let mut args = vec![
             format!("--ginkgo.parallel.process={}", settings.process),

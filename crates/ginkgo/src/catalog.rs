@@ -16,11 +16,9 @@ use crate::serial::{self, AdjacentSpecPairs};
 use crate::spec::{CodeLocation, SpecHeader, SpecKey, full_text, match_text};
 use crate::version::GinkgoVersion;
 
-#[doc(hidden)]
 pub use self::kubernetes::KUBERNETES_SUITE;
 pub use self::storage::ReadError;
 pub use crate::argv::Filters;
-pub use crate::compat::catalog_names::*;
 
 /// Version of the stored format. Readers refuse any other.
 pub const FORMAT: u32 = 1;
@@ -211,7 +209,6 @@ impl Catalog {
     ///
     /// # Errors
     /// [`CatalogError`] if they do not have the same specs in the same order.
-    #[doc(hidden)]
     pub fn from_discovery(inputs: CatalogInputs<'_>) -> Result<Self, CatalogError> {
         let CatalogInputs { dry_run, probe, .. } = inputs;
         let mut matcher = join::SpecMatcher::new(dry_run);
@@ -293,7 +290,6 @@ impl Catalog {
     }
 
     /// The number of specs that will run.
-    #[doc(hidden)]
     pub fn selected_spec_count(&self) -> usize {
         self.specs.iter().filter(|spec| spec.is_selected()).count()
     }
@@ -332,7 +328,6 @@ impl Catalog {
     }
 
     /// Whether any selected spec remains after the texts of all serial specs are passed to `--ginkgo.skip`.
-    #[doc(hidden)]
     pub fn has_specs_after_serial_skips(&self) -> bool {
         let texts = self.selected_serial_texts(|_| true);
         self.specs.iter().any(|spec| spec.is_selected() && !texts.contains(&spec.match_text()))

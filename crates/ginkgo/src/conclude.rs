@@ -1,7 +1,6 @@
 //! Infers a Ginkgo suite's spec order, and which serial specs must stay together, from probes: runs of the suite that
 //! list its specs without running them.
 
-pub use crate::compat::conclude_names::*;
 use crate::order::{
     ObservedOrder, OrderInferenceError, OrderedContainers, guess_ordered_containers,
 };
@@ -12,10 +11,6 @@ use crate::serial::{AdjacentSpecPairs, StablePairSearch};
 /// tiny suite may need more, because different shuffles can give the same order by chance. At this limit, the best
 /// guess is used. That guess is wrong for one in hundreds of tiny suites, which does no harm.
 pub const MAX_PROBES: usize = 10;
-
-/// The earlier name of [`MAX_PROBES`].
-#[deprecated(note = "use `MAX_PROBES`")]
-pub const MOST: usize = MAX_PROBES;
 
 /// The spec order inferred from a suite's probes.
 #[derive(Debug, PartialEq, Eq)]

@@ -9,7 +9,6 @@ use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value, json};
 use thiserror::Error;
 
-pub use crate::compat::dryrun_names::*;
 use crate::probe::{ListedSpec, ProbeOutcome};
 pub use crate::protocol::{PreRunStats, SuiteHeader}; // Re-exported for compatibility.
 use crate::spec::{SpecHeader, SpecState};

@@ -9,7 +9,6 @@ use crate::spec::match_text;
 impl Catalog {
     /// The ids of all specs, in the order of [`Catalog::specs`]. The list also records which specs share an Ordered
     /// container.
-    #[doc(hidden)]
     pub fn spec_list(&self) -> SpecList {
         let specs = self.specs.iter().map(|spec| SpecId::new(spec.match_text(), &spec.labels));
         let mut list: SpecList = specs.collect();
@@ -22,7 +21,6 @@ impl Catalog {
 
 impl SpecSummary {
     /// The spec that the report is about.
-    #[doc(hidden)]
     pub fn id(&self) -> SpecId {
         SpecId::new(match_text(&self.container_texts, &self.leaf_text), &self.labels)
     }

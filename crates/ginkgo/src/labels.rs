@@ -11,7 +11,6 @@ const DELIMITERS: [char; 7] = ['&', '|', '!', ',', '(', ')', '/'];
 const MAX_DEPTH: usize = 100;
 
 /// Whether `filter` selects a spec with these labels; `None` if the filter cannot be parsed.
-#[must_use]
 pub fn label_filter_matches(filter: &str, labels: &[String]) -> Option<bool> {
     let mut evaluator = FilterEvaluator { unparsed: filter, labels };
     evaluator.disjunction(0).filter(|_| evaluator.unparsed.trim().is_empty())

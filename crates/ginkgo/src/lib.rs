@@ -11,12 +11,10 @@
 pub mod admission;
 pub mod argv;
 pub mod catalog;
-#[doc(hidden)]
-pub mod compat;
 pub mod conclude;
 pub mod cover;
+pub mod disposition;
 pub mod dryrun;
-#[doc(hidden)]
 pub mod labels;
 pub mod order;
 pub mod own_settings;
@@ -30,7 +28,6 @@ pub mod report;
 pub mod sample;
 pub mod serial;
 pub mod spec;
-#[doc(hidden)]
 pub mod terms;
 pub mod version;
 

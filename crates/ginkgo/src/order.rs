@@ -20,9 +20,7 @@ use serde::{Deserialize, Serialize};
 use self::ranks::dense_ranks;
 pub use self::shuffle::permutation;
 use self::subsets::index_subsets;
-#[doc(hidden)]
 pub use self::timings::GroupTimings;
-pub use crate::compat::order_names::*;
 use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::serial::AdjacentSpecPairs;
 use crate::spec::{CodeLocation, SpecHeader};
@@ -91,7 +89,6 @@ impl<'a> ObservedOrder<'a> {
     /// Ginkgo reports priorities only since 2.33.1, but Kubernetes v1.36 already prioritizes its slow specs. So if the
     /// reported priorities cannot reproduce the observed order, this gives priority to the specs labeled `Slow`, and
     /// keeps that assumption if it reproduces the order.
-    #[doc(hidden)]
     pub fn from_probe(probe: &'a ProbeOutcome) -> Self {
         let is_slow = |spec: &SpecHeader| spec.labels().iter().any(|label| label == "Slow");
         let is_reproducible =
@@ -160,7 +157,6 @@ impl<'a> ObservedOrder<'a> {
     }
 
     /// The seed, and whether all groups were shuffled.
-    #[doc(hidden)]
     pub fn shuffle_settings(&self) -> (i64, bool) {
         (self.seed, self.randomize_all)
     }
@@ -182,7 +178,6 @@ impl<'a> ObservedOrder<'a> {
     /// # Errors
     /// [`OrderInferenceError`] if the set of Ordered containers is needed but unknown, or contradicts the reported
     /// order.
-    #[doc(hidden)]
     pub fn single_process_order(
         &self,
         ordered: &Result<OrderedContainers<'_>, OrderInferenceError>,

@@ -6,12 +6,10 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::argv::{DEFAULT_TIMEOUT, SuiteOptions, flake_attempts};
-pub use crate::compat::own_settings_names::*;
 use crate::dryrun::DryRun;
 use crate::report::SuiteConfig;
 
 /// Describes each setting that the suite overrides, as a phrase that can follow "the suite".
-#[must_use]
 pub fn describe_suite_overrides(actual: &DryRun, requested: &SuiteOptions) -> Vec<String> {
     let config = &actual.suite.suite_config;
     let mut overrides = Vec::new();

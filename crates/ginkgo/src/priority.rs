@@ -13,7 +13,6 @@ use serde::Deserialize;
 
 use crate::admission::DiscoveryRecord;
 use crate::catalog::SpecIndex;
-pub use crate::compat::priority_names::*;
 use crate::order::ObservedOrder;
 use crate::probe::{ListedSpec, Probe, ProbeOutcome};
 use crate::spec::SpecKey;
@@ -44,7 +43,6 @@ const GROUPS_PER_END: usize = 16;
 pub struct MoreProbes(pub usize);
 
 /// Whether this release has priorities and does not report them.
-#[must_use]
 pub fn has_unreported_priorities(ginkgo: Version) -> bool {
     (Version::new(2, 27, 0)..Version::new(2, 33, 1)).contains(&ginkgo)
 }
@@ -72,13 +70,11 @@ pub fn infer_priorities(probes: &mut [ProbeOutcome]) -> Result<(), MoreProbes> {
 
 /// The groups that a large, shuffled suite runs first and last if it has no priorities. Any priority would move other
 /// groups to these positions, so probing only them can rule priorities out.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct BoundaryGroups(Vec<(u32, SpecKey)>);
 
 impl BoundaryGroups {
     /// Predicts the groups for `seed`. `None` if the suite is small, or its order cannot be computed.
-    #[must_use]
     pub fn predict(first_probe: &ProbeOutcome, seed: i64) -> Option<Self> {
         let is_worthwhile = first_probe.parallel.len() >= LARGE_SUITE_MIN_GROUPS
             && !first_probe.suite.header.suite_config.randomize_all_specs;
@@ -90,13 +86,11 @@ impl BoundaryGroups {
     }
 
     /// A probe that lists only these positions.
-    #[must_use]
     pub fn probe(&self) -> Probe {
         Probe::for_groups(self.0.iter().map(|(index, _)| *index).collect())
     }
 
     /// Whether the probe found exactly the predicted groups.
-    #[must_use]
     pub fn are_confirmed_by(&self, probe: &ProbeOutcome) -> bool {
         let actual = probe.parallel.iter().filter_map(|group| Some(group.first()?.header.key()));
         actual.eq(self.0.iter().map(|(_, key)| key.clone()))
@@ -202,7 +196,6 @@ pub(crate) fn inferred_priority(raw: &[u8]) -> Option<i64> {
 /// Groups in tier 0 are omitted, so the map is empty without priorities.
 ///
 /// As in Ginkgo, a top-level container has the highest priority of its specs, unless all groups are shuffled.
-#[must_use]
 pub fn priority_tiers(discovery: &DiscoveryRecord) -> BTreeMap<GroupId, u32> {
     let DiscoveryRecord { catalog, dry_run, .. } = discovery;
     let specs = || dry_run.specs.iter().zip(&catalog.specs);

@@ -22,7 +22,6 @@
 use bytes::Bytes;
 use thiserror::Error;
 
-pub use crate::compat::probe_names::*;
 use crate::protocol::{Answer, Request, SpecReport, SuiteReport};
 use crate::spec::{SpecHeader, SpecState};
 use crate::version::Version;
@@ -189,7 +188,6 @@ impl Probe {
     }
 
     /// A quiet probe that shows the groups and their order, but not reliably which specs are selected.
-    #[doc(hidden)]
     pub fn order_only() -> Self {
         Self { max_specs_without_wait: u32::MAX, ..Self::quiet() }
     }
@@ -200,7 +198,6 @@ impl Probe {
     }
 
     /// A quiet probe that lists nothing. The process only reports its number of specs, and exits normally.
-    #[doc(hidden)]
     pub fn count_only() -> Self {
         Self { kind: ProbeKind::CountOnly, ..Self::for_groups(Vec::new()) }
     }

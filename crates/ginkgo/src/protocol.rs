@@ -5,7 +5,6 @@
 mod body;
 mod header;
 mod peer;
-#[doc(hidden)]
 pub mod rpc;
 
 use std::str;
@@ -18,17 +17,13 @@ use thiserror::Error;
 pub use self::body::{BodyBuffer, ReceivedBody};
 pub use self::header::{PreRunStats, SuiteHeader};
 pub use self::peer::{Message, MessageError, PeerProtocol, UnknownProtocol};
-pub use crate::compat::protocol_names::*;
 use crate::spec::{SpecHeader, SpecState};
 
 /// The `/counter` index that means "no more groups" (a group is one spec, or an Ordered container). It is out of range
 /// even for a process with more groups than expected.
-#[doc(hidden)]
 pub const NO_MORE_GROUPS: u32 = i32::MAX.cast_unsigned();
 
 /// Whether the body of a request to `path` is a report with spec output, and so may contain secrets.
-#[doc(hidden)]
-#[must_use]
 pub fn carries_report(path: &str) -> bool {
     matches!(path, "/did-run" | "/suite-did-end" | "/progress-report")
 }
@@ -253,7 +248,6 @@ impl BeforeSuite {
     }
 
     /// The result of a before-suite that was interrupted.
-    #[doc(hidden)]
     pub fn interrupted() -> Self {
         let raw = Bytes::from_static(br#"{"Data":null,"State":"interrupted"}"#);
         Self { state: SpecState::Interrupted, raw }

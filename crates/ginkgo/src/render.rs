@@ -28,9 +28,6 @@ mod xml;
 pub use dialect::ReportDialect;
 pub use error::RenderError;
 pub use matrix::{MatrixTarget, matrix_junit};
-#[doc(hidden)]
 pub use palette::Palette;
 pub use settings::{ConsoleSettings, Verbosity};
 pub use source::{MemorySource, ReportSource};
-
-pub use crate::compat::render_names::*;

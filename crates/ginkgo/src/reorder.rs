@@ -16,7 +16,6 @@ use serde_json::{Map, Value};
 
 use crate::argv::SuiteOptions;
 use crate::catalog::{Catalog, CatalogInputs, SpecIndex};
-pub use crate::compat::reorder_names::*;
 use crate::conclude::infer_spec_order;
 use crate::dryrun::{DryRun, Selection, report_from_probe};
 use crate::order::{ObservedOrder, guess_ordered_containers};
@@ -28,7 +27,6 @@ use crate::spec::SpecState;
 /// Predicts the catalog and the dry run's report for `seed` and `options`. `earlier` and `report` must come from a
 /// discovery of the same binary, with the same options apart from focus and skip. Returns `None` if the new order
 /// cannot be derived with certainty.
-#[must_use]
 pub fn predict_discovery(
     earlier: &Catalog,
     report: &Bytes,
@@ -63,8 +61,6 @@ pub fn predict_discovery(
 }
 
 /// Whether a catalog was made with these options.
-#[doc(hidden)]
-#[must_use]
 pub fn has_same_options(earlier: &Catalog, options: &SuiteOptions) -> bool {
     earlier.arguments
         == multibeam_model::secrets::redact_arguments(&options.identifying_args(earlier.seed))

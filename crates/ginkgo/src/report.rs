@@ -4,7 +4,6 @@
 //! A spec report has three forms: [`SpecSummary`] (small, and kept in memory for every spec), the original bytes, and
 //! [`SpecReport`] (complete, and in memory only while the spec is rendered).
 
-#[doc(hidden)]
 pub mod amend;
 pub mod cut;
 pub mod duration;
@@ -28,8 +27,6 @@ pub use substitute::SyntheticOutcome;
 pub use suite::{PreRunStats, Report, SuiteConfig, SuiteHeader, parse_reports};
 pub use summary::SpecSummary;
 pub use time::GoTime;
-
-pub use crate::compat::report_names::*;
 
 /// Why a report could not be read.
 #[derive(Debug, thiserror::Error)]

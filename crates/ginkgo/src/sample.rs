@@ -6,13 +6,11 @@ use serde_json::json;
 use crate::admission::DiscoveryRecord;
 use crate::argv::Filters;
 use crate::catalog::{Catalog, FORMAT, GroupIndex, Placement, Spec, SpecIndex};
-pub use crate::compat::sample_names::*;
 use crate::dryrun::{PreRunStats, Selection};
 use crate::spec::CodeLocation;
 use crate::version::{GinkgoVersion, Version};
 
 /// The catalog of a suite whose specs have these names. Each spec is a parallel group of its own.
-#[must_use]
 pub fn catalog<'a>(names: impl IntoIterator<Item = &'a str>) -> Catalog {
     let spec = |(index, name): (u32, &str)| Spec {
         containers: Vec::new(),
@@ -52,7 +50,6 @@ pub fn catalog<'a>(names: impl IntoIterator<Item = &'a str>) -> Catalog {
 }
 
 /// An encoded [`DiscoveryRecord`] (a catalog and its dry run report) for specs with these names.
-#[must_use]
 pub fn encoded_discovery_record<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<u8> {
     let catalog = catalog(names);
     let reports = catalog.specs.iter();

@@ -12,7 +12,6 @@
 
 use std::collections::BTreeSet;
 
-pub use crate::compat::serial_names::*;
 use crate::spec::{SpecHeader, SpecKey};
 
 /// Pairs of specs in the same outermost container, where the second directly follows the first.
@@ -65,7 +64,6 @@ impl StablePairSearch {
     }
 
     /// The number of the next order to compare, from 1; `None` if no more are needed.
-    #[doc(hidden)]
     pub fn next_order_number(&self) -> Option<i64> {
         let needs_more = !self.pairs.is_empty()
             && self.orders_compared < Self::MAX_ORDERS
@@ -74,7 +72,6 @@ impl StablePairSearch {
     }
 
     /// Keeps only the pairs that are also adjacent in `order`.
-    #[doc(hidden)]
     pub fn retain_adjacent_in(&mut self, order: &AdjacentSpecPairs) {
         let before = self.pairs.0.len();
         self.pairs.intersect(order);

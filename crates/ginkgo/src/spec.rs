@@ -141,7 +141,6 @@ impl SpecHeader {
     /// Whether Ginkgo did not run the spec at all: it is `skipped` without a `Failure`. By contrast, a spec that runs
     /// and calls `Skip()` always has a `Failure`, even if the message is empty. If this returns true for a selected
     /// spec, the spec still has to be run.
-    #[doc(hidden)]
     pub fn was_skipped_without_running(&self) -> bool {
         self.state == SpecState::Skipped && self.failure.is_none()
     }

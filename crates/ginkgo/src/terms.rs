@@ -5,7 +5,6 @@ use regex::Regex;
 
 /// The top-level alternatives of a pattern. A pattern with flags such as `(?i)` is not split, because flags apply
 /// across a `|`.
-#[must_use]
 pub fn split_alternatives(pattern: &str) -> Vec<&str> {
     let (mut alternatives, mut term_start) = (Vec::new(), 0);
     let (mut depth, mut class_start, mut is_escaped) = (0_usize, None, false);
@@ -59,13 +58,11 @@ pub struct SpecPatternMatcher<'a> {
 impl<'a> SpecPatternMatcher<'a> {
     /// Compiles `pattern`. `description` is the suite description passed to `RunSpecs`. Returns `None` if the pattern
     /// uses Go regex syntax that Rust's regex engine rejects.
-    #[must_use]
     pub fn new(pattern: &str, description: &'a str) -> Option<Self> {
         Some(Self { regex: Regex::new(pattern).ok()?, suite_description: description })
     }
 
     /// Whether the pattern matches the spec with this text.
-    #[must_use]
     pub fn matches(&self, text: &str) -> bool {
         self.regex.is_match(&[self.suite_description, " ", text].concat())
     }

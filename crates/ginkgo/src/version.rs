@@ -117,7 +117,6 @@ impl GinkgoVersion {
     }
 
     /// The exact version, or else the oldest possible one.
-    #[doc(hidden)]
     pub fn exact_or_oldest(&self) -> Version {
         self.exact.unwrap_or(self.at_least)
     }

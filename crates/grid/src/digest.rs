@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::compare;
-use multibeam_compare::input::{Outcome, Run, Target};
 use multibeam_compare::show::words::describe_explanation;
 use multibeam_model::SpecState;
 use multibeam_reader::IncompleteReason;
+use multibeam_reader::outcomes::{Outcome, Run, Target};
 use multibeam_reader::roster::CLUSTER_FACT_PREFIX;
 use serde::Serialize;
 
@@ -47,7 +47,6 @@ pub enum Verdict {
 /// Tests that fail together in the newest runs, and have not failed before.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[serde(rename = "Cause")]
 pub struct NewFailureGroup {
     /// What the failing targets have in common; `None` if there is only one target.
     pub explanation: Option<String>,
@@ -122,7 +121,6 @@ pub struct TestDigest {
 /// The classification of a test in a digest, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-#[serde(rename = "Kind")]
 pub enum TestClassification {
     /// A regression: newly and consistently failing.
     Failing,
@@ -140,8 +138,6 @@ pub enum TestClassification {
 
 impl Digest {
     /// Summarizes a grid.
-    #[must_use]
-    #[doc(hidden)]
     pub fn from_grid(grid: &Grid<'_>) -> Self {
         let targets: Vec<TargetDigest> = grid.series.iter().map(target_digest).collect();
         // A target that is no longer run never changes, and must not fail the gate forever.
@@ -160,7 +156,6 @@ impl Digest {
     }
 
     /// The targets that determine the verdict. Stale targets are included only if there are no others.
-    #[doc(hidden)]
     pub fn verdict_targets(&self) -> impl Iterator<Item = &TargetDigest> {
         let all_are_stale = self.targets.iter().all(|target| target.stale);
         self.targets.iter().filter(move |target| all_are_stale || !target.stale)

@@ -41,7 +41,6 @@ pub struct GateReport {
 impl GateReport {
     /// Builds the report for a grid. `results`, `query`, and `notes` (the known failures) must be the values that the
     /// grid was built from.
-    #[must_use]
     pub fn new(
         grid: &Grid<'_>,
         results: &Results,
@@ -115,7 +114,6 @@ impl GateReport {
     }
 
     /// The status of a target, in a word.
-    #[must_use]
     pub fn target_status_label(&self, target: &TargetDigest) -> String {
         if self.retired_targets.contains(&target.name) {
             "retired".to_owned()
@@ -150,7 +148,6 @@ impl GateReport {
     }
 
     /// How many specs that have stopped running in a target would fail a strict gate.
-    #[must_use]
     pub fn lost_spec_count(&self, target: &str) -> usize {
         self.gaps
             .stopped_specs_in(target)

@@ -26,11 +26,8 @@ pub struct Grid<'a> {
     pub is_by_target: bool,
 }
 
-// === impl Grid ===
-
 impl<'a> Grid<'a> {
     /// Builds the grid from these results.
-    #[must_use]
     pub fn new(
         results: &'a Results,
         query: &'a GridQuery,

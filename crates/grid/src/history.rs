@@ -164,8 +164,6 @@ fn run_file_listing(
 
 impl Results {
     /// For each target, the known failures of its newest run or merge.
-    #[doc(hidden)]
-    #[must_use]
     pub fn recorded_known_failures(&self) -> KnownFailureNotes {
         let newest = deduplicated_columns(self, &JobTimes::new(self))
             .into_iter()

@@ -8,7 +8,6 @@
 //! same grid, in whatever order they come.
 
 mod archived;
-mod compat;
 mod digest;
 mod gate;
 mod gate_report;
@@ -35,7 +34,4 @@ pub use notes::{KnownFailureNotes, Note, NotesError};
 pub use query::GridQuery;
 pub use results::{CellOutcome, Column, ColumnCopier, ColumnStatus, Results};
 pub use series::{ColumnHeader, Row, RunState, Series, State, Status};
-#[doc(hidden)]
 pub use {gate::GateBlocker, gate_report::GateReport};
-
-pub use crate::compat::root_names::*;

@@ -43,7 +43,7 @@ pub fn load(
 ) -> Result<LoadedResults, ReadError> {
     let (mut locations, mut warnings) = (Vec::new(), Vec::new());
     for path in paths {
-        let discovered = recorded::find(path)?;
+        let discovered = multibeam_reader::find_with_unfinished(path)?;
         locations.extend(discovered.places);
         warnings.extend(discovered.warnings);
     }

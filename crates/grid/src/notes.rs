@@ -84,8 +84,6 @@ pub struct Note {
     line: usize,
 }
 
-// === impl KnownFailureNotes ===
-
 impl KnownFailureNotes {
     /// Reads notes, one in each line. The comment right above a note is its reason. `now` is in nanoseconds
     /// since 1970.
@@ -131,8 +129,6 @@ impl KnownFailureNotes {
     }
 
     /// The line numbers of the notes that match no test in these results.
-    #[must_use]
-    #[doc(hidden)]
     pub fn unmatched_lines(&self, results: &Results) -> Vec<usize> {
         let mut unused = Vec::from_iter(
             self.known_failures.iter().chain(self.fixed.iter().map(|(_, note)| note)),
@@ -152,7 +148,6 @@ impl KnownFailureNotes {
     }
 
     /// Each known-failure note that applies to a target, with the indices of the tests that it matches.
-    #[doc(hidden)]
     pub fn match_known_failures(
         &self,
         tests: &SpecList,
@@ -193,8 +188,6 @@ pub(crate) struct TargetIdentity<'a> {
     pub(crate) labels: &'a BTreeMap<String, String>,
 }
 
-// === impl Note ===
-
 impl Note {
     fn read(text: &str, reason: String, line: usize) -> Result<Self, NotesError> {
         let mut labels = Vec::new();
@@ -214,8 +207,6 @@ impl Note {
     }
 
     /// The note's 1-based line number, and the test name in it.
-    #[doc(hidden)]
-    #[must_use]
     pub fn line_and_text(&self) -> (usize, &str) {
         (self.line, &self.text)
     }

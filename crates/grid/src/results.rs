@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use multibeam_compare::gaps::pack_names;
-use multibeam_compare::input::{Outcome as ReaderOutcome, Target};
 use multibeam_compare::message::{mask_variable_parts, truncate_to_bytes, without_colours};
+use multibeam_reader::outcomes::{Outcome as ReaderOutcome, Target};
 use multibeam_reader::recorded::TargetRunMetadata;
 use multibeam_reader::roster::{Filters, NoResultCause, SpecRoster};
 use multibeam_reader::trend::TrendThresholds;
@@ -39,7 +39,6 @@ pub struct Column {
 
 /// The overall status of a column's run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "End")]
 pub enum ColumnStatus {
     /// The results do not state how the run ended.
     #[default]
@@ -142,8 +141,6 @@ pub struct ColumnCopier<'a> {
     new_ids: Vec<Option<TextId>>,
 }
 
-// === impl Column ===
-
 impl Column {
     /// Whether this run is older than the staleness threshold. A target is stale if its newest run is.
     pub(crate) fn is_stale(&self, thresholds: &TrendThresholds, now: i64) -> bool {
@@ -156,8 +153,6 @@ impl Column {
         (multibeam_reader::order::sort_key(self.started, &self.run), &self.target)
     }
 }
-
-// === impl Results ===
 
 impl Results {
     /// Adds a run of a target with the outcomes of its tests.
@@ -212,13 +207,11 @@ impl Results {
     }
 
     /// The number of columns.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.columns.len()
     }
 
     /// Whether there is no column.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.columns.is_empty()
     }
@@ -229,14 +222,11 @@ impl Results {
     }
 
     /// The names of all runs that have one.
-    #[doc(hidden)]
-    #[must_use]
     pub fn run_names(&self) -> BTreeSet<&str> {
         self.columns.iter().filter_map(|run| run.run_name.as_deref()).collect()
     }
 
     /// Keeps the runs with this name. A broken run of an unknown name stays too, because it may be one of them.
-    #[doc(hidden)]
     pub fn retain_runs_named(&mut self, name: &str) {
         self.columns.retain(|run| match &run.run_name {
             Some(run_name) => run_name == name,
@@ -274,8 +264,6 @@ impl Results {
     }
 }
 
-// === impl TextId ===
-
 impl TextId {
     pub(crate) fn from_index(index: usize) -> Self {
         Self(u32::try_from(index).expect("results have fewer than four billion texts"))
@@ -285,8 +273,6 @@ impl TextId {
         self.0 as usize
     }
 }
-
-// === impl Cell ===
 
 impl Cell {
     pub(crate) fn result(&self) -> CellOutcome {
@@ -300,11 +286,8 @@ impl Cell {
     }
 }
 
-// === impl CellOutcome ===
-
 impl CellOutcome {
     /// The letter that represents the outcome in JSON.
-    #[must_use]
     pub fn letter(self) -> char {
         match self {
             Self::Nothing => '-',
@@ -317,11 +300,8 @@ impl CellOutcome {
     }
 }
 
-// === impl ColumnCopier ===
-
 impl<'a> ColumnCopier<'a> {
     /// Creates a copier that reads from `source`.
-    #[must_use]
     pub fn new(source: &'a Results) -> Self {
         Self { source, new_ids: vec![None; source.texts.len()] }
     }

@@ -94,8 +94,6 @@ pub(crate) struct GridContext<'a> {
     pub(crate) now: i64,
 }
 
-// === impl Series ===
-
 impl<'a> Series<'a> {
     /// Builds a series from `runs`, newest first. Each run has one column per target in the series.
     pub(crate) fn new(
@@ -152,22 +150,16 @@ impl<'a> Series<'a> {
     }
 
     /// The index of the newest finished run.
-    #[must_use]
-    #[doc(hidden)]
     pub fn newest_finished_index(&self) -> Option<usize> {
         self.runs.iter().position(|run| run.state != RunState::Running)
     }
 
     /// How many of the recent runs had no failures other than known ones.
-    #[must_use]
-    #[doc(hidden)]
     pub fn good_run_count(&self) -> usize {
         self.runs[..self.recent].iter().filter(|run| run.state == RunState::Good).count()
     }
 
     /// How many of the recent runs have finished.
-    #[must_use]
-    #[doc(hidden)]
     pub fn ended_run_count(&self) -> usize {
         self.runs[..self.recent].iter().filter(|run| run.state != RunState::Running).count()
     }
@@ -241,8 +233,6 @@ fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) ->
     rows
 }
 
-// === impl Row ===
-
 impl<'a> Row<'a> {
     /// A row without results, which is what [`State::Untold`] means.
     fn new(texts: &'a Results, name: TextId, runs: usize) -> Self {
@@ -263,40 +253,32 @@ impl<'a> Row<'a> {
     }
 
     /// The test's outcome in the run with this index.
-    #[must_use]
-    #[doc(hidden)]
     pub fn outcome_at(&self, run: usize) -> CellOutcome {
         self.cells.get(run).copied().flatten().map_or(CellOutcome::Nothing, Cell::result)
     }
 
     /// All results, the newest first.
-    #[doc(hidden)]
     pub fn outcomes(&self) -> impl Iterator<Item = CellOutcome> {
         (0..self.cells.len()).map(|run| self.outcome_at(run))
     }
 
     /// The failure message in a run.
-    #[must_use]
     pub fn message(&self, run: usize) -> Option<&'a str> {
         self.failure(run).map(|(original, _)| self.texts.text(original))
     }
 
     /// The normalized failure message in a run: without the parts that vary between runs.
-    #[must_use]
-    #[doc(hidden)]
     pub fn normalized_message(&self, run: usize) -> Option<&'a str> {
         self.failure(run).map(|(_, normalized)| self.texts.text(normalized))
     }
 
     /// How long the test ran, in seconds, if that is known.
-    #[must_use]
     pub fn seconds(&self, run: usize) -> Option<f32> {
         let seconds = self.cells.get(run).copied().flatten()?.seconds;
         (seconds > 0.0).then_some(seconds)
     }
 
     /// Whether the test failed or needed retries in any run of the series.
-    #[must_use]
     pub fn has_failed(&self) -> bool {
         self.outcomes().any(|outcome| outcome > CellOutcome::Passed)
     }

@@ -11,7 +11,6 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-pub use crate::compat::stored_names::*;
 use crate::results::Results;
 
 /// A file is cached only if its last change is this old. File system timestamps can be as coarse as two seconds.
@@ -22,7 +21,6 @@ const DIGEST_BYTES: usize = 32;
 
 /// A fingerprint of a file: the metadata by which changes are detected.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "FileMark")]
 pub struct FileFingerprint {
     /// The file's path.
     pub path: String,
@@ -45,7 +43,6 @@ struct CacheEntry {
 
 /// Cached results, indexed by where they were read from.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename = "Stored")]
 pub struct ResultsCache {
     /// The results.
     pub results: Results,
@@ -63,28 +60,24 @@ pub struct ResultsCache {
 impl ResultsCache {
     /// Decodes the output of [`ResultsCache::write`]. Returns `None` if it is corrupt or from another `version` of
     /// Multibeam, which may parse files differently.
-    #[must_use]
     pub fn read(bytes: &[u8], version: &str) -> Option<Self> {
         let (sum, content) = bytes.split_at_checked(DIGEST_BYTES)?;
         (digest(content, version) == sum).then(|| postcard::from_bytes(content).ok()).flatten()
     }
 
     /// Encodes the cache as bytes.
-    #[must_use]
     pub fn write(&self, version: &str) -> Vec<u8> {
         let content = postcard::to_stdvec(self).unwrap_or_default();
         [digest(&content, version), content].concat()
     }
 
     /// The columns that were read from these files; `None` if any file has changed.
-    #[must_use]
     pub fn find(&self, path: &str, files: &[FileFingerprint]) -> Option<Range<usize>> {
         let entry = self.entries_by_path.get(path)?;
         (entry.files == files).then(|| entry.columns.clone())
     }
 
     /// The columns of a run in a ledger.
-    #[must_use]
     pub fn find_run(&self, key: &str) -> Option<Range<usize>> {
         self.ledger_runs.get(key).cloned()
     }
@@ -117,7 +110,7 @@ fn digest(content: &[u8], version: &str) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_compare::input::{Outcome, Target};
+    use multibeam_reader::outcomes::{Outcome, Target};
 
     use super::*;
     use crate::results::{Column, ColumnCopier};

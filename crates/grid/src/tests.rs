@@ -4,10 +4,11 @@ mod gate;
 mod page;
 mod strict;
 
+use crate::gate_report::GateReport;
 use std::collections::BTreeMap;
 
-use multibeam_compare::input::{Outcome, Target};
 use multibeam_model::SpecState;
+use multibeam_reader::outcomes::{Outcome, Target};
 
 use crate::TrendThresholds;
 use crate::digest::{Digest, TestClassification, Verdict};
@@ -16,7 +17,7 @@ use crate::notes::KnownFailureNotes;
 use crate::query::GridQuery;
 use crate::results::{Column, ColumnStatus, Results};
 use crate::series::{RunState, Series, State, Status};
-use crate::show::{badge, github, json, junit, markdown, words};
+use crate::show::{badge, json, words};
 
 const DAY: i64 = 86_400_000_000_000;
 
@@ -365,7 +366,7 @@ fn results_that_are_found_twice_count_once() {
 #[test]
 fn all_formats_report_the_findings_and_escape_markup() {
     with_grid(&matrix(), |grid, digest| {
-        let markdown = markdown::write(digest);
+        let markdown = GateReport::from(digest).render_markdown();
         for expected in [
             "## 1 test has started failing consistently\n",
             "### 1 test fails consistently: `mode=ipvs`\n",
@@ -376,11 +377,11 @@ fn all_formats_report_the_findings_and_escape_markup() {
         ] {
             assert!(markdown.contains(expected), "{expected:?} in\n{markdown}");
         }
-        let github = github::write(digest);
+        let github = GateReport::from(digest).github_annotations();
         let expected = "::error title=calico-ipvs%3A [sig-net] serves <x>::failed 3 times since r2%0Alate after 3s <b>\n";
         assert!(github.starts_with(expected), "{github}");
         assert!(github.ends_with("\n1 test has started failing consistently\n"), "{github}");
-        let junit = junit::write(grid, digest);
+        let junit = GateReport::from(digest).render_junit(grid);
         assert_eq!(
             junit.matches("<failure message=\"failed 3 times since r2\">").count(),
             2,

@@ -58,7 +58,6 @@ pub struct Estimate {
 /// The source of an estimate, best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[serde(rename = "Basis")]
 pub enum EstimateBasis {
     /// Earlier runs of the spec with the same labels.
     SameLabels,
@@ -85,15 +84,12 @@ pub struct DurationEstimator {
     skips_idle_waits: bool,
 }
 
-// === impl EstimateBasis ===
-
 impl EstimateBasis {
     /// All bases of estimates, the best first.
     pub const ALL: [Self; 5] =
         [Self::SameLabels, Self::OtherLabels, Self::Table, Self::Sig, Self::Anything];
 
     /// Describes the source for users, to complete a phrase such as "durations of 12 specs from ...".
-    #[must_use]
     pub fn describe(self) -> &'static str {
         match self {
             Self::SameLabels => "earlier runs with the same labels",
@@ -104,32 +100,20 @@ impl EstimateBasis {
         }
     }
 
-    /// Whether the estimate comes from earlier runs.
-    #[must_use]
-    #[deprecated(note = "compare the basis with `EstimateBasis::OtherLabels`")]
-    pub fn is_history(self) -> bool {
-        self <= Self::OtherLabels
-    }
-
     /// Whether nothing is known about the spec itself.
-    #[must_use]
     pub fn is_guess(self) -> bool {
         self > Self::Table
     }
 }
 
-// === impl DurationEstimator ===
-
 impl DurationEstimator {
     /// The expected durations without a history.
-    #[must_use]
     pub fn built_in() -> &'static Self {
         static BUILT_IN: OnceLock<DurationEstimator> = OnceLock::new();
         BUILT_IN.get_or_init(|| Self::of(&History::default(), &Labels::new()))
     }
 
     /// The expected durations in a target with these labels.
-    #[must_use]
     pub fn of(history: &History, labels: &Labels) -> Self {
         Self::with_table(history, labels, BuiltInTable::built_in())
     }
@@ -185,14 +169,12 @@ impl DurationEstimator {
 
     /// The same durations for a run with or without `--skip-idle-waits`, which saves some serial specs a minute of
     /// waiting for absent add-ons.
-    #[doc(hidden)]
     #[must_use]
     pub fn skipping_idle_waits(self, skips_idle_waits: bool) -> Self {
         Self { skips_idle_waits, ..self }
     }
 
     /// The estimate for a spec, by its full text.
-    #[must_use]
     pub fn estimate(&self, text: &str) -> Estimate {
         let with_basis = |with_basis: Option<&RobustStats>, basis| Some((*with_basis?, basis));
         let under_any_tags = || {
@@ -224,15 +206,12 @@ impl DurationEstimator {
     }
 
     /// The expected duration of a spec, by its full text.
-    #[must_use]
-    #[doc(hidden)]
     pub fn expected_duration(&self, text: &str) -> Duration {
         self.estimate(text).expected
     }
 
     /// The load of a spec while it runs: 1 for an ordinary one, nearly 0 for one that only waits, and more for a heavy
     /// one. It is derived from the expected duration, unless the built-in table lists a weight.
-    #[must_use]
     pub fn weight(&self, text: &str) -> f64 {
         let untagged = lowercase_without_tags(text);
         let estimate = self.estimate(text);
@@ -250,8 +229,6 @@ impl DurationEstimator {
     }
 
     /// Whether the built-in table knows the load of a spec.
-    #[doc(hidden)]
-    #[must_use]
     pub fn has_known_load(&self, text: &str) -> bool {
         self.table.is_some_and(|table| table.specs.contains_key(&lowercase_without_tags(text)))
     }
@@ -259,8 +236,6 @@ impl DurationEstimator {
 
 /// Whether the history should keep how long a spec took. Passed specs are always kept. A failed or self-skipped spec is
 /// kept only if the built-in table lacks it: the spec will probably do the same again, so its duration beats a guess.
-#[doc(hidden)]
-#[must_use]
 pub fn should_record_duration(text: &str, state: SpecState, duration: Duration) -> bool {
     match state {
         SpecState::Passed => true,

@@ -24,7 +24,6 @@ use multibeam_model::Timestamp;
 use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_text::csv::{TEXT_MARK, line, needs_mark};
 
-pub use crate::compat::file_names::*;
 use crate::history::{History, Labels, MAX_SPEC_DURATION};
 use records::{Records, filled_field_count};
 
@@ -123,8 +122,6 @@ pub enum FileError {
     Io(#[from] io::Error),
 }
 
-// === impl Problems ===
-
 impl Problems {
     /// Records an invalid line.
     pub fn push(&mut self, line: u64, reason: RowError) {
@@ -135,8 +132,6 @@ impl Problems {
     }
 
     /// The number of problems that are not listed.
-    #[must_use]
-    #[doc(hidden)]
     pub fn unlisted_count(&self) -> usize {
         self.count - self.told.len()
     }
@@ -151,11 +146,8 @@ impl fmt::Display for Problem {
     }
 }
 
-// === impl RowError ===
-
 impl RowError {
     /// The error for a field that is not a valid duration.
-    #[must_use]
     pub fn seconds(field: &str) -> Self {
         Self::Seconds(excerpt(field))
     }
@@ -228,8 +220,6 @@ struct Line {
     labels: Labels,
     timing: SpecTiming,
 }
-
-// === impl Columns ===
 
 impl Columns {
     fn from_header(header: &StringRecord) -> Result<Self, FileError> {

@@ -89,8 +89,6 @@ pub struct SpecSamples<'a> {
     pub seen: Vec<DurationSample<'a>>,
 }
 
-// === impl SpecSamples ===
-
 impl SpecSamples<'_> {
     /// Merges the durations recorded under another name of the same test.
     fn join(&mut self, other: Self) {
@@ -125,24 +123,18 @@ pub enum HistoryError {
     Empty,
 }
 
-// === impl History ===
-
 impl History {
     /// Whether the history has no durations.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.specs.is_empty()
     }
 
     /// How many specs the history knows.
-    #[must_use]
-    #[doc(hidden)]
     pub fn spec_count(&self) -> usize {
         self.specs.len()
     }
 
     /// How many sources the history remembers.
-    #[must_use]
     pub fn sources(&self) -> usize {
         self.sources.len()
     }
@@ -157,7 +149,6 @@ impl History {
 
     /// All tests. A test whose name differs between releases gets its most recent name, and the durations of all its
     /// names.
-    #[must_use]
     pub fn tests(&self) -> BTreeMap<TestKey, SpecSamples<'_>> {
         let mut tests: BTreeMap<TestKey, SpecSamples<'_>> = BTreeMap::new();
         for row in self.rows() {
@@ -177,14 +168,7 @@ impl History {
         Some(DurationSample { took, labels, source: name, at: *at })
     }
 
-    /// The name of [`Self::measurements`] before 0.3.0.
-    #[must_use]
-    pub fn lessons(&self) -> Vec<Measurement> {
-        self.measurements()
-    }
-
     /// The same history as measurements.
-    #[must_use]
     pub fn measurements(&self) -> Vec<Measurement> {
         let measurement = |source: &Source| Measurement {
             source: source.name.clone(),
@@ -208,7 +192,6 @@ impl History {
 
     /// Adds a measurement; false if it changes nothing. Invalid durations (without a text, or longer than
     /// [`MAX_SPEC_DURATION`]) are skipped.
-    #[doc(hidden)]
     pub fn add_measurement(&mut self, measurement: &Measurement) -> bool {
         let id = self.source_id(measurement);
         let same_labels = self.sources_with_same_labels(id);
@@ -308,7 +291,6 @@ impl History {
     }
 
     /// The bytes that are sent to others: a format number, then postcard.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_extend(self, vec![FORMAT])
             .expect("writing to memory cannot fail and every type has a known shape")

@@ -9,17 +9,13 @@
 //! This crate does no I/O and reads no clock. Unusable data is ignored rather than reported as an error. Without any
 //! data, estimates come from a built-in table of conformance test durations.
 
-mod compat;
 mod durations;
 pub mod file;
 mod history;
 mod robust;
 mod table;
 
-#[doc(hidden)]
 pub use durations::should_record_duration;
 pub use durations::{DurationEstimator, Estimate, EstimateBasis};
 pub use history::{DurationSample, History, HistoryError, Labels, MAX_SPEC_DURATION, SpecSamples};
 pub use robust::{RobustStats, USUAL_SPREAD, robust_stats};
-
-pub use crate::compat::root_names::*;

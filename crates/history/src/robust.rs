@@ -26,7 +26,6 @@ pub struct RobustStats {
 }
 
 /// Summarises durations, in any order; `None` if there are none.
-#[must_use]
 pub fn robust_stats(durations: impl IntoIterator<Item = Duration>) -> Option<RobustStats> {
     let mut sorted: Vec<Duration> = durations.into_iter().collect();
     let typical = median(&mut sorted)?;

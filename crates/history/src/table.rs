@@ -21,8 +21,6 @@ pub(crate) struct BuiltInTable {
     pub(crate) sigs: BTreeMap<String, Vec<Duration>>,
 }
 
-// === impl BuiltInTable ===
-
 impl BuiltInTable {
     /// The built-in table, parsed on first use.
     pub(crate) fn built_in() -> &'static Self {

@@ -142,8 +142,6 @@ pub enum ImageError {
 impl ImageError {
     /// Whether the user's input is at fault. If not, the network, the registry, or the disk failed, and a retry may
     /// succeed.
-    #[must_use]
-    #[doc(hidden)]
     pub fn is_input_error(&self) -> bool {
         match self {
             Self::Disk { source, .. } => source.kind() == io::ErrorKind::NotFound,

@@ -49,8 +49,6 @@ pub(crate) enum ArchiveMember {
     Link(String),
 }
 
-// === impl FileSlice ===
-
 impl FileSlice {
     pub(crate) fn from_file(file: File) -> io::Result<Self> {
         let len = file.metadata()?.len();
@@ -117,8 +115,6 @@ impl Read for FileSliceReader {
         Ok(read)
     }
 }
-
-// === impl FileTree ===
 
 impl FileTree {
     /// Opens an archive that is not compressed.

@@ -18,8 +18,6 @@ use crate::unpack::UnpackBudget;
 ///
 /// # Panics
 /// If `dir` is not writable.
-#[doc(hidden)]
-#[must_use]
 pub fn read_as_anything(bytes: &[u8], dir: &Path) -> [bool; 3] {
     let layer =
         Layer::read(bytes, &mut UnpackBudget::new(MAX_SUITE_LAYER_BYTES)).is_ok_and(|layer| {

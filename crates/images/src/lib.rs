@@ -6,7 +6,6 @@
 //! against its digest. Results are written atomically, and the next process removes a killed one's temporary files.
 
 mod cache;
-mod compat;
 mod error;
 mod extract;
 mod files;
@@ -31,7 +30,6 @@ mod tests;
 pub use cache::SuiteFiles;
 pub use error::ImageError;
 pub use extract::SuiteFetchProgress;
-#[doc(hidden)]
 pub use fuzzing::read_as_anything;
 pub use mirror::{
     MirrorEvent, MirrorOutcome, MirrorRequest, MirrorTarget, PlannedCopy, images_in, mirror,
@@ -43,16 +41,8 @@ pub use release::upstream_release;
 pub use source::SuiteSource;
 pub use suite::{fetch_suite_files, fetch_suite_files_with};
 
-pub use crate::compat::root_names::*;
-
-/// For the other crates of Multibeam. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::mirror::mirror_release;
-    pub use crate::names::{OFFICIAL_REGISTRY, conformance_image_name, conformance_image_tag};
-    pub use crate::registry::web::download_small_file;
-    pub use crate::scratch::LockedTempDir;
-    pub use crate::suite::{
-        binaries_dir, fallback_patch_release, fetch_current_suite, suite_image_name,
-    };
-}
+pub use mirror::mirror_release;
+pub use names::{OFFICIAL_REGISTRY, conformance_image_name, conformance_image_tag};
+pub use registry::web::download_small_file;
+pub use scratch::LockedTempDir;
+pub use suite::{binaries_dir, fallback_patch_release, fetch_current_suite, suite_image_name};

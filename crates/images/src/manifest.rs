@@ -63,8 +63,6 @@ pub(crate) const OCI_IMAGE: &str = "application/vnd.oci.image.manifest.v1+json";
 pub(crate) const DOCKER_INDEX: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
 pub(crate) const DOCKER_IMAGE: &str = "application/vnd.docker.distribution.manifest.v2+json";
 
-// === impl Digest ===
-
 impl Digest {
     pub(crate) fn from_content(bytes: &[u8]) -> Self {
         Self::from_hasher(Sha256::new_with_prefix(bytes))
@@ -101,8 +99,6 @@ impl fmt::Display for Digest {
     }
 }
 
-// === impl Descriptor ===
-
 impl Descriptor {
     /// Whether the blob is a foreign layer, such as a Windows base layer. Registries need not store these, because
     /// nodes download them from another location.
@@ -111,8 +107,6 @@ impl Descriptor {
             || [".foreign.", ".nondistributable."].iter().any(|word| self.media_type.contains(word))
     }
 }
-
-// === impl Platform ===
 
 impl Platform {
     /// Reads `linux/arm64` or `linux/arm/v7`.
@@ -153,8 +147,6 @@ impl fmt::Display for Platform {
         self.variant.iter().try_for_each(|variant| write!(f, "/{variant}"))
     }
 }
-
-// === impl Manifest ===
 
 impl Manifest {
     /// Parses a manifest. `name` identifies it in errors.

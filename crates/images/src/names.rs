@@ -18,14 +18,12 @@ pub const OFFICIAL_REGISTRY: &str = "registry.k8s.io";
 const FIRST_SUITE_MINOR: u16 = 13;
 
 /// The name of the conformance image with this tag in a registry.
-#[must_use]
 pub fn conformance_image_name(registry: &str, tag: &str) -> String {
     format!("{registry}/conformance:{tag}")
 }
 
 /// The tag, if `name` is a release's conformance image. Also accepts a suffix for this host's architecture, as in
 /// `conformance-amd64`.
-#[must_use]
 pub fn conformance_image_tag(name: &str) -> Option<&str> {
     let tagged = name.split('@').next()?.rsplit('/').next()?;
     let (arch_suffix, tag) = tagged.strip_prefix("conformance")?.split_once(':')?;
@@ -100,7 +98,6 @@ pub(crate) fn name_in_mirror(image: &Reference, mirror: &str) -> Reference {
 }
 
 /// Whether the suite expects an image to be missing or private. Mirroring such an image would make specs fail.
-#[must_use]
 pub fn must_not_be_mirrored(image: &str) -> bool {
     UNMIRRORED_REGISTRIES
         .iter()
@@ -137,7 +134,6 @@ const REGISTRIES: [(&str, &str); 8] = [
 
 /// Generates the `KUBE_TEST_REPO_LIST` file that makes the suite pull from `mirror`. Omits the registries that specs
 /// expect to be invalid or private.
-#[must_use]
 pub fn repo_list_for_mirror(mirror: &str) -> String {
     let mut file = String::new();
     for (key, original) in REGISTRIES {
@@ -149,13 +145,11 @@ pub fn repo_list_for_mirror(mirror: &str) -> String {
 }
 
 /// The file for `KUBE_TEST_REPO_LIST` with the usual registries, for people to edit.
-#[must_use]
 pub fn default_repo_list() -> String {
     REGISTRIES.map(|(key, original)| format!("{key}: {original}\n")).concat()
 }
 
 /// The name that the suite uses for an image if its `KUBE_TEST_REPO_LIST` has these entries.
-#[must_use]
 pub fn apply_repo_list(image: &str, list: &BTreeMap<String, String>) -> String {
     let matches = REGISTRIES.iter().filter_map(|(key, original)| {
         let rest = image.strip_prefix(original)?.strip_prefix('/')?;

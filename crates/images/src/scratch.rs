@@ -59,7 +59,6 @@ impl LockedTempDir {
     }
 
     /// The path of the directory.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.dir
     }

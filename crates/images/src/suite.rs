@@ -261,7 +261,6 @@ pub fn suite_image_name(
 }
 
 /// The source's directory, if it contains the binaries rather than an image.
-#[must_use]
 pub fn binaries_dir(source: &SuiteSource) -> Option<&Path> {
     match source {
         SuiteSource::Directory(dir) if dir.join(E2E_TEST).is_file() => Some(dir),

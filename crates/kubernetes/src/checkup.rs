@@ -126,7 +126,6 @@ impl FinishedCheckup {
 
     /// Converts the results into findings. Warns about unchecked requirements only if no fault was found, since a fault
     /// often prevents other checks from running.
-    #[must_use]
     pub fn findings(&self, has_other_fault: bool) -> Vec<Finding> {
         let Checkup { unmet, unchecked, .. } = &self.checkup;
         let mut unchecked = unchecked.clone();

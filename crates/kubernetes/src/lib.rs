@@ -22,10 +22,8 @@
 //! - It never deletes anything that may belong to a running suite process ([`cleanup`] explains how it
 //!   knows).
 
-#[doc(hidden)]
 pub mod checkup;
 mod client;
-mod compat;
 mod diagnosis;
 mod leftovers;
 pub mod lock;
@@ -35,11 +33,9 @@ pub mod pods;
 
 pub use cleanup::{Baseline, CleanupReport, CleanupScope};
 pub use client::cluster::{Cluster, Identity, Readiness};
-#[doc(hidden)]
 pub use client::credentials::prompt::set_login_prompt_handler;
 pub use client::error::{ClusterError, RequestAttempts, UnreachableReason};
 pub use client::kubeconfig;
-#[doc(hidden)]
 pub use client::login::CredentialReplacements;
 pub use client::session::Timeouts;
 pub use diagnosis::{doctor, host, probe, pull};
@@ -49,9 +45,6 @@ pub use leftovers::mark::{InvalidMark, SuiteMark};
 pub use leftovers::sweep::sweep;
 pub use leftovers::{clean, cleanup};
 pub use lock::{LockError, LockMember, LockSettings, LockWaitPolicy, RunLock};
-#[doc(hidden)]
 pub use observe::components;
 pub use observe::{inspect, snapshot, watch};
 pub use pods::pull_secret::PullSecret;
-
-pub use crate::compat::root_names::*;

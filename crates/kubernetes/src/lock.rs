@@ -18,8 +18,6 @@ pub use run_lock::{LockError, RunLock};
 
 use std::time::Duration;
 
-pub use crate::compat::lock_names::*;
-
 /// The name and the timing of the Lease that reserves a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockSettings {

@@ -1,7 +1,6 @@
 //! Collects cluster data to explain failures. [`inspect`] reads individual lists and logs, [`watch`] follows changes,
 //! and [`snapshot`] saves the whole cluster to files.
 
-#[doc(hidden)]
 pub mod components;
 pub mod inspect;
 pub mod snapshot;

@@ -15,8 +15,5 @@ mod state;
 pub use definition::{Config, DefinitionError, PluginDefinition};
 pub use deployment::{PluginDeployment, create_namespace};
 pub use objects::PluginRunSettings;
-#[doc(hidden)]
 pub use objects::default_pod_spec;
 pub use pod::{PluginPod, PluginPodError, PluginPodEvent, PluginResultFiles};
-
-pub use crate::compat::plugins_names::*;

@@ -9,7 +9,6 @@ mod abandoned;
 mod account;
 mod binary;
 pub(crate) mod exec;
-#[doc(hidden)]
 pub mod forward;
 mod install;
 mod labels;
@@ -17,7 +16,6 @@ mod lifecycle;
 pub(crate) mod namespace;
 mod nodes;
 pub mod objects;
-#[doc(hidden)]
 pub mod placeholders;
 pub(crate) mod pull_secret;
 pub mod state;
@@ -27,11 +25,8 @@ pub use account::{AccountError, write_kubeconfig};
 pub use binary::{WorkerBinary, WorkerBinaryError};
 pub use install::POD_INPUTS_DIR;
 pub use lifecycle::{PodError, RunPods};
-#[doc(hidden)]
 pub use namespace::ManagedNamespace;
 pub use objects::{RunNamespace, WorkerPod};
-
-pub use crate::compat::pods_names::*;
 
 /// The manifests that an administrator applies for users who cannot create the workers' namespace and RBAC objects.
 pub const ADMIN_SETUP_MANIFESTS: &str = include_str!("pods/prepared.yaml");

@@ -51,7 +51,6 @@ impl Ledger {
 
     /// Applies the log entry at `index`, which reopens a completed attempt. Like a coordinator's decision, the entry
     /// must carry the newest epoch.
-    #[doc(hidden)]
     pub fn apply_reopen_entry(
         &mut self,
         index: u64,

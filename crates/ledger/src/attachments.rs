@@ -29,8 +29,6 @@ impl Ledger {
     /// Checks an attachment before it is appended to the log. Returns `None` if it should be stored, and otherwise the
     /// reply to give: a duplicate or a refusal. [`Refusal::Conflict`] means that the attachment exceeds a size limit or
     /// quota.
-    #[doc(hidden)]
-    #[must_use]
     pub fn precheck_attachment(&self, attachment: &Attachment) -> Option<Reply> {
         let Attachment { run, key, version, payload } = attachment;
         if !self.runs.contains_key(run) {
@@ -50,7 +48,6 @@ impl Ledger {
     }
 
     /// Applies the attachment at `index` in the log. Also returns the log index of the attachment that it replaces.
-    #[doc(hidden)]
     pub fn apply_attachment(
         &mut self,
         index: u64,
@@ -71,8 +68,6 @@ impl Ledger {
     }
 
     /// The log indexes of the attachments of a target or of the whole run, in ascending order.
-    #[doc(hidden)]
-    #[must_use]
     pub fn attachment_log_indexes(&self, run: &RunId, target: Option<TargetId>) -> Vec<u64> {
         let matching = self.attached_to(run).filter(|(key, _)| key.target() == target);
         let mut entries = Vec::from_iter(matching.map(|(_, slot)| slot.index));
@@ -81,8 +76,6 @@ impl Ledger {
     }
 
     /// The log index of one attachment.
-    #[doc(hidden)]
-    #[must_use]
     pub fn attachment_log_index(&self, run: &RunId, key: AttachmentKey) -> Option<u64> {
         self.attachment_slot(run, key).map(|slot| slot.index)
     }

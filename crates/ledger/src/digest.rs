@@ -43,7 +43,6 @@ impl HashCache {
 
 impl Ledger {
     /// SHA-256 of the whole state. Equal on all replicas that have applied the same commands.
-    #[must_use]
     pub fn hash(&self) -> Hash {
         let mut digest = Sha256::new();
         digest.update(encode(&(self.applied, self.format, &self.members, &self.claim)));

@@ -14,7 +14,6 @@
 mod apply;
 mod attachments;
 mod attempt;
-mod compat;
 mod context;
 mod digest;
 mod incidents;
@@ -102,64 +101,51 @@ pub struct Claim {
 impl Ledger {
     /// The initial state of a new Raft group. It holds only the founding members, and its applied index matches
     /// [`node::initial_disk_contents`].
-    #[must_use]
-    #[doc(hidden)]
     pub fn with_founding_members(members: BTreeMap<NodeId, Member>) -> Self {
         Self { applied: node::FOUNDING_INDEX, members, ..Self::default() }
     }
 
     /// The members that replicate the ledger, and their addresses.
-    #[must_use]
     pub fn members(&self) -> &BTreeMap<NodeId, Member> {
         &self.members
     }
 
     /// The newest format of commands that is accepted.
-    #[must_use]
     pub fn format(&self) -> u8 {
         self.format
     }
 
     /// The index of the last command that was applied; 0 when there was none.
-    #[must_use]
-    #[doc(hidden)]
     pub fn applied_index(&self) -> u64 {
         self.applied
     }
 
     /// The latest claim of a coordinator; `None` before the first one.
-    #[must_use]
     pub fn claim(&self) -> Option<&Claim> {
         self.claim.as_ref()
     }
 
     /// The newest epoch; 0 before the first claim.
-    #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.claim.as_ref().map_or(Epoch(0), |claim| claim.epoch)
     }
 
     /// A run's record, as it is now.
-    #[must_use]
     pub fn run(&self, id: &RunId) -> Option<&Arc<RunRecord>> {
         self.runs.get(id)
     }
 
     /// How long specs took in earlier runs, including expired ones.
-    #[must_use]
     pub fn history(&self) -> &History {
         &self.supplement.history
     }
 
     /// The duration that was forecast for a target before the target started, if a forecast was recorded.
-    #[must_use]
-    #[doc(hidden)]
     pub fn initial_forecast(&self, run: &RunId, target: TargetId) -> Option<&InitialForecast> {
         self.supplement.initial_forecasts.get(run)?.get(&target)
     }
 
     /// A run's non-fatal problems, in the order in which they were reported.
-    #[must_use]
     pub fn incidents(&self, run: &RunId) -> &[Incident] {
         self.supplement.incidents.get(run).map_or(&[], Vec::as_slice)
     }

@@ -18,8 +18,6 @@ use multibeam_model::{
     AttemptId, LossCause, NotRunCause, ProcessId, SpecIndex, SpecState, TargetId,
 };
 
-pub use crate::compat::merge_names::*;
-
 /// Ginkgo's message for a suite whose `BeforeSuite` calls `Skip()`.
 const SUITE_SKIPPED_MESSAGE: &str = "Suite skipped in BeforeSuite";
 
@@ -104,7 +102,6 @@ pub struct MergedTargetReport {
 impl MergedTargetReport {
     /// Ginkgo's SuiteSucceeded: every selected spec ran, and neither a spec nor a suite node nor a
     /// suite process failed.
-    #[must_use]
     pub fn succeeded(&self) -> bool {
         let failed = self.states.iter().any(|(state, &count)| state.is_failure() && count > 0);
         let others = [self.failed_nodes, self.failed_processes, self.interrupted, self.not_run];
@@ -113,7 +110,6 @@ impl MergedTargetReport {
 }
 
 /// Merges the reports of a target.
-#[must_use]
 pub fn merge_target_reports(
     run: &RunRecord,
     target: TargetId,
@@ -124,8 +120,6 @@ pub fn merge_target_reports(
 
 /// Like [`merge_target_reports`], but for result files. Specs interrupted by stopping the run are included even if the
 /// target has not ended.
-#[doc(hidden)]
-#[must_use]
 pub fn merge_for_result_files(
     run: &RunRecord,
     target: TargetId,
@@ -321,7 +315,6 @@ fn spec_count_phrase(count: u32) -> String {
 }
 
 /// Why specs were not run, as text.
-#[must_use]
 pub fn not_run_text(cause: Option<&NotRunCause>) -> String {
     cause.map_or_else(|| "the run did not get to it".to_owned(), ToString::to_string)
 }

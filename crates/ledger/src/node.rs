@@ -40,7 +40,6 @@ use raft::eraftpb::{Message, MessageType};
 use raft::{RawNode, Ready, SnapshotStatus, StateRole};
 
 use crate::Ledger;
-pub use crate::compat::node_names::*;
 use crate::snapshot::SnapshotError;
 use active_coordinator::ActiveCoordinator;
 use disk::{DiskContents, LogWrite, NodeId, ReadLog, SnapshotInstall};
@@ -186,26 +185,21 @@ impl<L: ReadLog> Node<L> {
     }
 
     /// The state, with everything that is known to be committed.
-    #[must_use]
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
     }
 
     /// Which member this is.
-    #[must_use]
     pub fn id(&self) -> NodeId {
         self.config.id
     }
 
     /// The leader, as far as this node knows.
-    #[must_use]
     pub fn leader(&self) -> Option<NodeId> {
         Some(NodeId(self.raw_node.raft.leader_id)).filter(|id| id.0 != raft::INVALID_ID)
     }
 
     /// Whether this node is the leader.
-    #[must_use]
-    #[doc(hidden)]
     pub fn is_leader(&self) -> bool {
         self.raw_node.raft.state == StateRole::Leader
     }
@@ -344,8 +338,6 @@ impl<L: ReadLog> Node<L> {
 
     /// Whether a message proves that this node's disk once had entries that it lacks now, as an older copy of it would.
     /// Such a node has also forgotten votes, so it must stop.
-    #[must_use]
-    #[doc(hidden)]
     pub fn has_lost_entries(&self, received: &ReceivedMessage) -> bool {
         let (raft, message) = (&self.raw_node.raft, &received.message);
         let last = raft.raft_log.last_index();
@@ -379,8 +371,6 @@ impl<L: ReadLog> Node<L> {
     }
 
     /// The state, and the position in the log that it stands for. Cloning the state is cheap.
-    #[must_use]
-    #[doc(hidden)]
     pub fn applied_state(&self) -> (disk::SnapshotBase, Ledger) {
         (self.raw_node.store().snapshot_metadata(), self.ledger.clone())
     }

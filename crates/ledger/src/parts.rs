@@ -72,8 +72,6 @@ fn has_attempt_or_session(run: &RunRecord, report: ReportId) -> bool {
 impl Ledger {
     /// The log indexes of the commands that hold a payload, in order: its parts, if there are any, and then the report
     /// itself.
-    #[must_use]
-    #[doc(hidden)]
     pub fn log_indexes_of_payload(&self, payload: PayloadRef) -> Vec<u64> {
         let parts = self.runs().find_map(|run| run.parts.joined.get(&payload.index));
         parts.into_iter().flatten().copied().chain([payload.index]).collect()

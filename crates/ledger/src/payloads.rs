@@ -9,8 +9,6 @@ use crate::Ledger;
 
 impl Ledger {
     /// The indices in `range` of entries that carry payloads the state refers to, in order.
-    #[must_use]
-    #[doc(hidden)]
     pub fn payload_log_indexes(&self, range: impl RangeBounds<u64>) -> Vec<u64> {
         let referenced = self.runs().flat_map(|run| self.referenced_log_indexes(run));
         referenced

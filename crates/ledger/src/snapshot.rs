@@ -53,7 +53,6 @@ pub enum SnapshotError {
 impl Ledger {
     /// Encodes a snapshot: the format, a hash, the state, the supplement (timing history, forecasts, and incidents;
     /// since format 3), and the attachments (since format 5).
-    #[must_use]
     pub fn snapshot(&self) -> Vec<u8> {
         let mut bytes = vec![0; BODY_OFFSET];
         let format = match () {

@@ -24,8 +24,6 @@ pub(crate) struct SupplementalState {
     pub(crate) incidents: Incidents,
 }
 
-// === impl SupplementalState ===
-
 impl SupplementalState {
     /// Whether there is nothing to store. An empty supplement is left out of snapshots, which keeps them readable by
     /// earlier versions.

@@ -110,14 +110,12 @@ pub struct OmittedFiles {
 
 impl Attachment {
     /// Encodes the attachment for the Raft log and the network: the format number, followed by the postcard encoding.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_extend(self, vec![ATTACHMENT_FORMAT])
             .expect("writing to memory cannot fail and every type has a known shape")
     }
 
     /// Whether a log entry is an attachment rather than a command.
-    #[must_use]
     pub fn is_attachment(entry: &[u8]) -> bool {
         entry.first() == Some(&ATTACHMENT_FORMAT)
     }
@@ -139,7 +137,6 @@ impl Attachment {
 
 impl AttachmentKey {
     /// The attachment's target, or `None` if it concerns the whole run.
-    #[must_use]
     pub fn target(self) -> Option<TargetId> {
         match self {
             Self::Plan | Self::Timeline { .. } => None,
@@ -148,7 +145,6 @@ impl AttachmentKey {
     }
 
     /// The quota that the attachment counts against.
-    #[must_use]
     pub fn quota_category(self) -> QuotaCategory {
         match self {
             Self::File { category, .. } => category,
@@ -160,7 +156,6 @@ impl AttachmentKey {
 impl QuotaCategory {
     /// The category's quota per run. All members of a Raft group must agree on it, so a change needs a new
     /// [`ATTACHMENT_FORMAT`].
-    #[must_use]
     pub fn quota_bytes(self) -> usize {
         match self {
             Self::Records => RECORDS_QUOTA,

@@ -3,30 +3,24 @@
 
 use std::fmt::Display;
 
-pub use crate::compat::cleanup_names::*;
-
 const FAILURE_PREFIX: &str = "could not ";
 
 /// The line for an object that was removed.
-#[must_use]
 pub fn removed_line(object: &str) -> String {
     format!("removed {object}")
 }
 
 /// The line for an object that could not be removed.
-#[must_use]
 pub fn not_removed_line(object: &str) -> String {
     format!("{FAILURE_PREFIX}remove {object}")
 }
 
 /// The line for a clean-up that could not start.
-#[must_use]
 pub fn not_started_line(reason: &impl Display) -> String {
     format!("{FAILURE_PREFIX}clean up: {reason}")
 }
 
 /// Whether a line reports that something could not be removed.
-#[must_use]
 pub fn is_failure(line: &str) -> bool {
     line.starts_with(FAILURE_PREFIX)
 }

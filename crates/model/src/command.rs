@@ -9,7 +9,6 @@ mod encoding;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::command_names::*;
 use crate::ids::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, RunId, SessionId, SpecIndex, TargetId,
     WorkerId,
@@ -132,7 +131,6 @@ pub enum Change {
 
 /// A part of a payload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Part")]
 pub struct PayloadPart {
     /// The report that the payload belongs to.
     pub of: ReportId,
@@ -145,7 +143,6 @@ pub struct PayloadPart {
 
 /// Identifies a report within its run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "PartOf")]
 pub enum ReportId {
     /// The report of a spec.
     Report {

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::counted_names::*;
 use crate::ids::{AttemptId, ClusterId};
 use crate::outcome::SpecState;
 

@@ -36,7 +36,6 @@ pub enum InterruptCause {
 
 impl Report {
     /// Marks a report in the state `interrupted` with its cause.
-    #[doc(hidden)]
     #[must_use]
     pub fn interrupted_by(self, cause: InterruptCause) -> Self {
         Self {
@@ -49,15 +48,11 @@ impl Report {
 
 impl ReportRecord {
     /// Whether the spec has failed during an outage of its cluster, and so may run again.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_excused_failure(&self) -> bool {
         self.cluster_lost && self.ending() == SpecEnding::Finished
     }
 
     /// How the spec has ended in the attempt that sent this report.
-    #[doc(hidden)]
-    #[must_use]
     pub fn ending(&self) -> SpecEnding {
         SpecEnding::Interrupted(match self.state {
             SpecState::Interrupted if self.cluster_lost => InterruptCause::Stop,
@@ -69,7 +64,6 @@ impl ReportRecord {
 }
 
 /// What happened to a spec that has reached its `specTimeout`.
-#[must_use]
 pub fn spec_timeout_message(limit: Option<Duration>) -> String {
     let limit = limit.map(|limit| format!(" of {} s", limit.as_secs())).unwrap_or_default();
     format!("interrupted after its limit{limit} (specTimeout)")

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::event_names::*;
 use crate::counted::LedgerCounts;
 use crate::ids::{AttemptId, ClusterId, ProcessId, RunId, SessionId, TargetId};
 use crate::outcome::{LossCause, NotRunCause, ProcessEnd, SpecState, Verdict};

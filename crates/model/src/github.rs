@@ -1,21 +1,16 @@
 //! Escapes untrusted text for GitHub Actions workflow commands, such as `::error::`.
 
-pub use crate::compat::github_names::*;
-
 /// Escapes a command's message. Control characters other than line breaks are unchanged.
-#[must_use]
 pub fn escape_message(text: &str) -> String {
     escape_legacy_commands(text).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
 /// Escapes a command property, such as the title, which a comma or colon would end.
-#[must_use]
 pub fn escape_property(text: &str) -> String {
     escape_message(text).replace(':', "%3A").replace(',', "%2C")
 }
 
 /// Escapes legacy `##[command]` markers, which GitHub executes anywhere in a line.
-#[must_use]
 pub fn escape_legacy_commands(text: &str) -> String {
     text.replace("##[", "#\\#[")
 }

@@ -84,7 +84,6 @@ impl ProcessNumber {
     pub const FIRST: Self = Self(1);
 
     /// Whether this is process 1.
-    #[must_use]
     pub fn is_first(self) -> bool {
         self == Self::FIRST
     }

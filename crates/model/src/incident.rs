@@ -38,11 +38,8 @@ pub enum Incident {
     },
 }
 
-// === impl Incident ===
-
 impl Incident {
     /// The oldest command format that supports this incident.
-    #[must_use]
     pub fn format(&self) -> u8 {
         match self {
             Self::OutputCut { .. } | Self::OverLimit { .. } => 2,
@@ -51,7 +48,6 @@ impl Incident {
     }
 
     /// Whether this incident withdraws an earlier one.
-    #[must_use]
     pub fn is_withdrawal(&self) -> bool {
         matches!(self, Self::WorkerRefused { reason: None, .. })
     }

@@ -68,11 +68,8 @@ struct Entry {
     running: Vec<(AttemptId, Moment, Moment)>,
 }
 
-// === impl ListedProcess ===
-
 impl ListedProcess {
     /// A process that has just been ordered to start.
-    #[must_use]
     pub fn new(process: ProcessId) -> Self {
         Self {
             process,
@@ -90,13 +87,10 @@ impl ListedProcess {
     }
 
     /// Whether the process has exited.
-    #[must_use]
     pub fn has_ended(&self) -> bool {
         matches!(self.news.last(), Some(ProcessEvent::Ended { .. }))
     }
 }
-
-// === impl ProcessInventory ===
 
 impl ProcessInventory {
     /// Records an order for a process. A start order adds the process to the inventory.
@@ -111,7 +105,6 @@ impl ProcessInventory {
     }
 
     /// Updates a process with one of its events.
-    #[doc(hidden)]
     pub fn note_event(
         &mut self,
         run: &RunId,
@@ -130,7 +123,6 @@ impl ProcessInventory {
     }
 
     /// All processes as of now, by run.
-    #[must_use]
     pub fn processes(&self, now: Moment) -> Vec<(RunId, ListedProcess)> {
         let entries = self.processes.iter();
         entries.map(|((run, _), entry)| (run.clone(), entry.snapshot(now))).collect()

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::link_names::*;
 use crate::ids::{Epoch, ProcessId, RunId, SessionId, TargetId, WorkerId};
 use crate::inventory::ListedProcess;
 pub use crate::process::{ProcessEvent, ProcessOrder, SessionFact, StartProcess, StopMode};

@@ -10,10 +10,6 @@ pub const AUTO: u32 = 0;
 /// The maximum number of processes of a worker with `auto`.
 pub const MAX_PROCESSES: u32 = 64;
 
-/// The earlier name of [`MAX_PROCESSES`].
-#[deprecated(note = "use `MAX_PROCESSES`")]
-pub const MOST_PROCESSES: u32 = MAX_PROCESSES;
-
 /// One load sample from a worker. Values that it cannot measure are zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
@@ -42,9 +38,6 @@ pub struct Capacity {
     pub pods: u32,
 }
 
-/// The earlier name of [`Capacity`].
-pub use Capacity as Room;
-
 impl Load {
     /// The load that forecasts assume if they cannot query the host and cluster: enough memory, and two idle nodes with
     /// 4 CPUs and 8 GB each.
@@ -58,6 +51,5 @@ impl Load {
 }
 
 /// Identifies the machine on which all nodes of a cluster run, as with kind. Several clusters can share a machine.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HostId(pub String);

@@ -1,9 +1,6 @@
 //! Quotes untrusted text in Markdown, so that none of it is interpreted.
 
-pub use crate::compat::markdown_names::*;
-
 /// Text as a code span: on one line, and between more backticks than it contains.
-#[must_use]
 pub fn code(text: &str) -> String {
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     if text.is_empty() {
@@ -17,14 +14,12 @@ pub fn code(text: &str) -> String {
 }
 
 /// Text as a code block of several lines. `language` selects the highlighting: `text`, `yaml`, or `console`.
-#[must_use]
 pub fn code_block(language: &str, text: &str) -> String {
     let fence = "`".repeat(longest_backtick_run(text).max(2) + 1);
     format!("{fence}{language}\n{}\n{fence}\n", text.trim_end_matches('\n'))
 }
 
 /// A code span for a table cell, where even a `|` within code would end the cell.
-#[must_use]
 pub fn cell(text: &str) -> String {
     code(text).replace('|', "\\|")
 }

@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::measurement_names::*;
 use crate::time::Timestamp;
 
 /// The spec durations of one target of one run, or a subset of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Lesson")]
 pub struct Measurement {
     /// The run and target that were measured, such as `20261129-141422-a1b2/v1.36`. The history keeps one duration per
     /// spec and source.
@@ -24,7 +22,6 @@ pub struct Measurement {
 
 /// How long one spec took.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "Took")]
 pub struct SpecTiming {
     /// The spec's full text.
     pub spec: String,
@@ -38,7 +35,6 @@ const PART_BYTES: usize = 128 << 10;
 
 impl Measurement {
     /// Divides the measurement into parts of a bounded size. There are none if it has no durations.
-    #[must_use]
     pub fn parts(self) -> Vec<Self> {
         let Self { source, at, labels, durations } = self;
         let mut parts: Vec<Self> = Vec::new();

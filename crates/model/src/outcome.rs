@@ -1,10 +1,10 @@
 //! The possible outcomes of specs, suite processes, targets, and runs.
 
+mod stored;
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-
-pub use crate::compat::outcome_names::*;
 
 /// The name in reports for a suite process that failed outside of its specs and suite nodes.
 pub const SUITE_PROCESS: &str = "suite process";
@@ -33,7 +33,6 @@ pub enum SpecState {
 
 impl SpecState {
     /// Ginkgo's `SpecStateFailureStates`: every state that makes a suite fail.
-    #[must_use]
     pub fn is_failure(self) -> bool {
         matches!(
             self,
@@ -42,7 +41,6 @@ impl SpecState {
     }
 
     /// The word Ginkgo uses in its JSON.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Passed => "passed",
@@ -57,7 +55,6 @@ impl SpecState {
     }
 
     /// Parses a state from Ginkgo's JSON. Returns `None` for the zero value and unknown states.
-    #[must_use]
     pub fn from_word(word: &str) -> Option<Self> {
         Some(match word {
             "passed" => Self::Passed,
@@ -142,7 +139,6 @@ pub enum LossCause {
 
 impl LossCause {
     /// Describes the cause without the suite's own output, which may contain anything, for logs and traces.
-    #[must_use]
     pub fn summary(&self) -> String {
         match self {
             Self::ProcessDied { end, .. } => format!("its suite process died ({end})"),
@@ -180,7 +176,6 @@ impl fmt::Display for LossCause {
 /// Why specs were not run. A later variant takes precedence over an earlier one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[serde(rename = "Cause")]
 pub enum NotRunCause {
     /// A spec failed and the run file says `failFast`.
     FailFast,
@@ -226,7 +221,6 @@ pub enum Verdict {
 
 impl Verdict {
     /// The documented exit status of `multibeam run`.
-    #[must_use]
     pub fn exit_status(self) -> u8 {
         match self {
             Self::Passed => 0,

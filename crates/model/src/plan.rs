@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::plan_names::*;
 use crate::ids::{GroupId, SpecIndex, TargetId};
 
 /// The selected groups of one target, as discovery found them.
@@ -69,13 +68,11 @@ pub struct InitialForecast {
 
 impl InitialForecast {
     /// Whether most spec durations had to be guessed, which makes the forecast meaningless.
-    #[must_use]
     pub fn is_guess(&self) -> bool {
         self.low.is_zero()
     }
 
     /// Returns the forecast with [`Self::is_guess`] set as given.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_guess_flag(self, is_guess: bool) -> Self {
         let low = if is_guess { Duration::ZERO } else { self.low.max(Duration::from_nanos(1)) };
@@ -85,7 +82,6 @@ impl InitialForecast {
 
 /// A concurrency limit that Multibeam sets itself for specs of Kubernetes' suite. The discriminant is stored in
 /// [`GroupPlan::tag_limits`], and is higher than the index of any user-defined limit.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub enum BuiltInLimit {
@@ -102,22 +98,16 @@ pub enum BuiltInLimit {
 
 impl GroupPlan {
     /// Whether the group has a limit that Multibeam sets itself.
-    #[doc(hidden)]
-    #[must_use]
     pub fn has_limit(&self, limit: BuiltInLimit) -> bool {
         self.tag_limits.contains(&(limit as u32))
     }
 
     /// Whether a limit may hold the group back although a process is free.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_limited(&self) -> bool {
         self.tag_limits.iter().any(|limit| *limit != BuiltInLimit::UnknownLoad as u32)
     }
 
     /// Whether the group needs exclusive use of its cluster, because it is serial or disruptive.
-    #[must_use]
-    #[doc(hidden)]
     pub fn needs_exclusive_cluster(&self) -> bool {
         self.serial || self.has_limit(BuiltInLimit::Disruptive)
     }

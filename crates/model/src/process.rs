@@ -137,7 +137,6 @@ pub enum ProcessOrder {
 impl ProcessOrder {
     /// The format that a worker must support to receive this order. For an older worker, the order is dropped without
     /// notifying the scheduler, so orders of newer formats must be optional.
-    #[must_use]
     pub fn format(&self) -> u32 {
         match self {
             Self::Start(_)
@@ -152,7 +151,6 @@ impl ProcessOrder {
 
 /// How a process is stopped, from gentlest to most forceful. A more forceful order overrides a gentler one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "StopHow")]
 pub enum StopMode {
     /// Let the process finish the running group, and take back the groups that have not started. Used to redistribute
     /// the serial groups of process 1.
@@ -184,7 +182,6 @@ impl StartProcess {
     pub const MIN_TOTAL: u32 = 2;
 
     /// The `parallel.total` for process `number` in a session that starts with `processes` processes.
-    #[must_use]
     pub fn total_for(processes: u32, number: ProcessNumber) -> u32 {
         processes.max(number.0).max(Self::MIN_TOTAL)
     }

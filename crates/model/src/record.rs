@@ -15,7 +15,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::command::{ReportId, SuiteNode};
-pub use crate::compat::record_names::*;
 use crate::ids::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, RunId, SessionId, SpecIndex, TargetId,
     WorkerId,
@@ -24,10 +23,8 @@ use crate::link::SessionFact;
 use crate::outcome::{LossCause, NotRunCause, SpecState, Verdict};
 use crate::time::Timestamp;
 
-#[doc(hidden)]
 pub use endings::EndedSpec;
 pub use reports::Reports;
-#[doc(hidden)]
 pub use results::SKIP_RETRY_FORMAT;
 pub use wire::{RECORD_FORMAT, RecordError};
 
@@ -77,7 +74,6 @@ pub struct PartsRecord {
 
 /// The cancellation of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Cancelled")]
 pub struct CancellationRecord {
     /// The display name of the requester.
     pub by: String,
@@ -89,7 +85,6 @@ pub struct CancellationRecord {
 
 /// The result of one cluster clean-up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Cleaned")]
 pub struct CleanupRecord {
     /// The cluster.
     pub cluster: ClusterId,
@@ -238,7 +233,6 @@ pub struct NodeRecord {
 
 /// One entry in the list of runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "RunLine")]
 pub struct LedgerRunEntry {
     /// The run's id.
     pub run: RunId,
@@ -252,12 +246,8 @@ pub struct LedgerRunEntry {
     pub verdict: Option<Verdict>,
 }
 
-// === impl RunRecord ===
-
 impl RunRecord {
     /// The run's entry in the list of runs.
-    #[must_use]
-    #[doc(hidden)]
     pub fn list_entry(&self) -> LedgerRunEntry {
         let ends = self.targets.values().filter_map(|target| target.end.as_ref());
         LedgerRunEntry {
@@ -270,19 +260,16 @@ impl RunRecord {
     }
 
     /// A group, if it was ever assigned.
-    #[must_use]
     pub fn group(&self, target: TargetId, group: GroupId) -> Option<&GroupRecord> {
         self.targets.get(&target)?.groups.get(&group)
     }
 
     /// An attempt.
-    #[must_use]
     pub fn attempt(&self, id: AttemptId) -> Option<&AttemptRecord> {
         self.group(id.target, id.group)?.attempt(id.number)
     }
 
     /// All live attempts. A new coordinator has to find out how they end.
-    #[doc(hidden)]
     pub fn live_attempts(&self) -> impl Iterator<Item = (AttemptId, &AttemptRecord)> {
         self.attempts().filter(|(_, attempt)| attempt.state == AttemptState::Live)
     }
@@ -290,7 +277,6 @@ impl RunRecord {
     /// The live attempts that are still waiting behind an earlier attempt of the same process. A process runs its
     /// attempts one at a time, in assignment order. An attempt occupies its process until all its reports are in the
     /// ledger, or until a report says that the cluster was lost.
-    #[must_use]
     pub fn queued(&self) -> BTreeSet<AttemptId> {
         let mut first_assignment: BTreeMap<ProcessId, u64> = BTreeMap::new();
         let occupies_process = |attempt: &AttemptRecord| {
@@ -324,26 +310,19 @@ impl RunRecord {
     }
 }
 
-// === impl AttemptRecord ===
-
 impl AttemptRecord {
     /// Whether a report that arrived in time shows a failure.
-    #[must_use]
     pub fn has_failed(&self) -> bool {
         self.received.values().any(|report| report.state.is_failure())
     }
 
     /// How many of the attempt's specs skipped themselves.
-    #[doc(hidden)]
-    #[must_use]
     pub fn self_skip_count(&self) -> usize {
         self.received.values().filter(|report| report.is_self_skip()).count()
     }
 
     /// Whether the attempt completed and was then [reopened](crate::reopen) to retry its self-skipped specs. Such an
     /// attempt is recognized by being `Returned` although it has all its reports and did not lose its cluster.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_reopened(&self) -> bool {
         self.state == AttemptState::Returned
             && self.received.len() as u64 == u64::from(self.reports)
@@ -352,13 +331,10 @@ impl AttemptRecord {
     }
 }
 
-// === impl SessionRecord ===
-
 impl SessionRecord {
     /// The suite-node reports that count toward the verdict, each with its process and ordinal. Provisional reports,
     /// which result from a worker's shutdown, never count. In a lost session, only the reports of failed processes
     /// ([`SuiteNode::END`]) count.
-    #[doc(hidden)]
     pub fn suite_nodes_for_verdict(&self) -> impl Iterator<Item = (ProcessId, u32, &NodeRecord)> {
         let lost = self.closed == Some(true);
         let nodes = self.nodes.iter().flat_map(|(process, nodes)| {
@@ -370,36 +346,29 @@ impl SessionRecord {
     }
 
     /// Whether any of [`Self::suite_nodes_for_verdict`] failed.
-    #[must_use]
     pub fn has_failed_node(&self) -> bool {
         self.suite_nodes_for_verdict().any(|(_, _, node)| node.state.is_failure())
     }
 }
 
-// === impl GroupRecord ===
-
 impl GroupRecord {
     /// The attempt with this number.
-    #[must_use]
     pub fn attempt(&self, number: u32) -> Option<&AttemptRecord> {
         self.attempts.get(number.checked_sub(1)? as usize)
     }
 
     /// The number that the next attempt must have.
-    #[must_use]
     pub fn next_number(&self) -> u32 {
         u32::try_from(self.attempts.len()).unwrap_or(u32::MAX).saturating_add(1)
     }
 
     /// The newest attempt that is in progress, if any.
-    #[must_use]
     pub fn live(&self) -> Option<&AttemptRecord> {
         self.attempts.iter().rfind(|attempt| attempt.state == AttemptState::Live)
     }
 
     /// The newest attempt that is sealed (fully reported), if any. A group has several only if self-skipped specs were
     /// retried.
-    #[must_use]
     pub fn sealed(&self) -> Option<&AttemptRecord> {
         self.attempts.iter().rfind(|attempt| attempt.state == AttemptState::Sealed)
     }

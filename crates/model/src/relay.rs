@@ -55,7 +55,6 @@ impl Inbox {
     }
 
     /// The number to acknowledge.
-    #[must_use]
     pub fn last(&self) -> u64 {
         self.last
     }

@@ -2,17 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::remark_names::*;
 use crate::ids::{AttemptId, ProcessId, WorkerId};
 use crate::link::ClusterIdentity;
 use crate::load::HostId;
 
 /// The maximum size of a remark as JSON.
 pub const MAX_REMARK_BYTES: usize = 16 << 10;
-
-/// The earlier name of [`MAX_REMARK_BYTES`].
-#[deprecated(note = "use `MAX_REMARK_BYTES`")]
-pub const MOST_REMARK: usize = MAX_REMARK_BYTES;
 
 /// A message from a worker for the users who watch a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,10 +25,10 @@ pub enum Remark {
     WaitingIfLate(SpecWait),
 }
 
-/// A notice from a worker to its coordinator. Coordinators before 0.6 understand only the `Remark` variant.
-#[doc(hidden)]
+/// A notice from a worker to its coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
+#[expect(missing_docs, reason = "the variants explain their fields")]
 pub enum WorkerNotice {
     /// A message for the users who watch the run.
     Remark(Remark),
@@ -44,7 +39,6 @@ pub enum WorkerNotice {
 }
 
 /// A worker's finding about its cluster. The worker repeats it to a new coordinator.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClusterFinding {
@@ -64,7 +58,6 @@ pub enum ClusterFinding {
 
 /// Describes what a running spec is waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Waiting")]
 pub struct SpecWait {
     /// Where the spec runs.
     pub process: ProcessId,

@@ -25,14 +25,12 @@ pub struct ReopenEntry {
 
 impl ReopenEntry {
     /// Encodes the entry for the Raft log and the network: the format number, followed by the postcard encoding.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_extend(self, vec![REOPEN_FORMAT])
             .expect("writing to memory cannot fail and every type has a known shape")
     }
 
     /// Whether an entry of the log is of this kind.
-    #[must_use]
     pub fn is_reopen_entry(entry: &[u8]) -> bool {
         entry.first() == Some(&REOPEN_FORMAT)
     }

@@ -38,6 +38,9 @@ pub struct RunSpec {
     /// Whether Kubernetes' disruptive specs outside of conformance may run.
     #[serde(default, skip_serializing_if = "DisruptiveSpecs::are_allowed")]
     pub disruptive_specs: DisruptiveSpecs,
+    /// For each target, the names of specs that may fail without failing the job, as the user wrote them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub known_failures: Vec<Vec<String>>,
 }
 
 /// When Kubernetes' disruptive specs outside of conformance may run. They reboot nodes and stop components.
@@ -136,7 +139,6 @@ impl Default for PodSpec {
 
 impl PodSpec {
     /// The image for a cluster of this release of Kubernetes.
-    #[must_use]
     pub fn image_for(&self, release: &str) -> String {
         let name = self.image.rsplit('/').next().unwrap_or_default();
         if name.contains([':', '@']) {
@@ -214,11 +216,8 @@ pub struct ImageSource {
     pub docker_config: Option<String>,
 }
 
-// === impl ImageSource ===
-
 impl ImageSource {
     /// Whether images come from the default registries, without credentials.
-    #[must_use]
     pub fn is_usual(&self) -> bool {
         *self == Self::default()
     }
@@ -301,7 +300,6 @@ pub struct SpecTimeout {
 
 impl RunMode {
     /// A warning to show when the run starts; `None` if the mode can be used for certification.
-    #[must_use]
     pub fn warning(&self) -> Option<String> {
         let reason = self.cannot_certify.as_ref()?;
         Some(format!("mode {} cannot be used for certification: {reason}", self.name))
@@ -311,7 +309,6 @@ impl RunMode {
 impl SpecTimeout {
     /// Whether the timeout applies to a spec. Its tag must occur in the full text or be one of the labels, with or
     /// without brackets. Labels have to match as a whole: `Slow` does not match `Slower`.
-    #[must_use]
     pub fn applies(&self, full_text: &str, labels: &[String]) -> bool {
         self.tag.as_deref().is_none_or(|tag| has_tag(tag, full_text, labels))
     }
@@ -319,7 +316,6 @@ impl SpecTimeout {
 
 impl TagLimit {
     /// Whether the limit applies to a spec, as [`SpecTimeout::applies`].
-    #[must_use]
     pub fn applies(&self, full_text: &str, labels: &[String]) -> bool {
         has_tag(&self.tag, full_text, labels)
     }
@@ -333,8 +329,6 @@ fn has_tag(tag: &str, full_text: &str, labels: &[String]) -> bool {
 impl Limits {
     /// How long suite processes may take to clean up when their worker shuts down. Specs get the first half. Ginkgo's
     /// process 1 gets the second half, because the suite's teardown waits for the specs.
-    #[doc(hidden)]
-    #[must_use]
     pub fn teardown_timeout(&self) -> Duration {
         self.grace.saturating_mul(4)
     }
@@ -342,8 +336,6 @@ impl Limits {
     /// How long a worker can be unresponsive before its running specs count as lost. This is the lease plus a margin,
     /// so that the lease expires on the worker first. The margin is a tenth of the lease for clock drift, plus one
     /// heartbeat interval for messages in transit.
-    #[must_use]
-    #[doc(hidden)]
     pub fn worker_loss_timeout(&self) -> Duration {
         self.lease.saturating_add(self.lease / 10).saturating_add(self.heartbeat)
     }

@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-pub use crate::compat::same_tests_names::*;
 use crate::spec_text::{TestKey, lowercase_without_tags, tag_set, without_ginkgo_suffixes};
 
 /// Tags for the environment and the maturity of a test. They change between releases: `[k8s.io] x
@@ -21,7 +20,6 @@ const STATUS_TAG_PREFIXES: [&str; 5] =
 /// Texts name the same test if they have the same [`TestKey`], or if they differ only in their tags and the match is
 /// unambiguous. For example, a promoted test gains `[Conformance]`. Two texts of the same list are never merged.
 /// Neither are variants such as `[Driver: nfs] x` and `[Driver: local] x`.
-#[must_use]
 pub fn newest_test_names<'a, L>(lists: impl IntoIterator<Item = L>) -> BTreeMap<&'a str, &'a str>
 where
     L: IntoIterator<Item = &'a str>,

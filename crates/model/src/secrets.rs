@@ -15,19 +15,13 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 pub use self::forms::json_forms;
+pub use self::forms::looks_like_timestamp;
 pub use self::inherited::{INHERITED_SECRETS, InheritedSecrets};
+pub use self::mask::{mask_error, mask_text};
+pub use self::object::mask_object;
+pub use self::redactor::RedactionContext;
 pub use self::redactor::Redactor;
-pub use crate::compat::secrets_names::*;
 use crate::run::SuiteSpec;
-
-/// Helpers for the other crates of Multibeam. They may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::forms::looks_like_timestamp;
-    pub use super::mask::{mask_error, mask_text};
-    pub use super::object::mask_object;
-    pub use super::redactor::RedactionContext;
-}
 
 /// The replacement text for a secret.
 pub const REDACTED: &str = "[redacted]";
@@ -110,7 +104,6 @@ const TOKEN_PREFIXES: [&str; 12] = [
 ];
 
 /// Whether the value of a variable or flag looks like a secret.
-#[must_use]
 pub fn is_secret(name: &str, value: &str) -> bool {
     // These flags only select specs or nodes, or name files, so they hold no secrets.
     let is_selector =
@@ -263,7 +256,6 @@ fn replace_secrets_in_arguments(
 }
 
 /// The arguments of a suite, with each secret replaced by [`REDACTED`].
-#[must_use]
 pub fn redact_arguments(args: &[String]) -> Vec<String> {
     let mut args = args.to_vec();
     replace_secrets_in_arguments(&mut args, &mut |_, _| REDACTED.to_owned());
@@ -271,7 +263,6 @@ pub fn redact_arguments(args: &[String]) -> Vec<String> {
 }
 
 /// Replaces everything after the name of a secret in a YAML line with asterisks. Column positions are preserved.
-#[must_use]
 pub fn mask_line(line: &str) -> Cow<'_, str> {
     let secret = line.match_indices([':', '=']).find_map(|(at, _)| {
         let name = line[..at].trim_end_matches(['"', '\'', ' ']);

@@ -66,13 +66,11 @@ impl SpecId {
     }
 
     /// The text that Ginkgo's filters match.
-    #[must_use]
     pub fn text(&self) -> &str {
         &self.text
     }
 
     /// The labels of the spec and its containers, outermost first.
-    #[must_use]
     pub fn labels(&self) -> &[String] {
         &self.labels
     }
@@ -102,7 +100,6 @@ impl<'a> FromIterator<&'a str> for SpecList {
 
 impl SpecList {
     /// All specs.
-    #[must_use]
     pub fn specs(&self) -> &[SpecId] {
         &self.specs
     }
@@ -114,7 +111,6 @@ impl SpecList {
 
     /// The given specs, plus all specs that must run with them: specs with identical text, which Ginkgo's filters
     /// cannot tell apart, and the other specs of the same Ordered container.
-    #[must_use]
     pub fn with_inseparable_specs(
         &self,
         specs: impl IntoIterator<Item = usize>,
@@ -142,7 +138,6 @@ impl SpecList {
     /// The positions of the specs that a name refers to. Tries an exact match, then a match with reordered tags, and
     /// finally a partial match (for users) or a match across releases (for tools). The first step that finds any spec
     /// decides.
-    #[must_use]
     pub fn resolve(&self, query: &str, source: NameSource) -> Vec<usize> {
         let name = collapse_white_space(query);
         let without_markers = collapse_white_space(
@@ -161,7 +156,6 @@ impl SpecList {
     }
 
     /// The specs that a name from a user refers to.
-    #[must_use]
     pub fn find_by_name(&self, query: &str) -> BTreeSet<SpecId> {
         self.resolve(query, NameSource::User)
             .into_iter()

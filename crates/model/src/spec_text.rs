@@ -7,8 +7,6 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-pub use crate::compat::spec_text_names::*;
-
 /// Identifies a test: two texts with equal keys are the same test. The key consists of the text without tags, and of
 /// the set of its tags. The order, position, and repetition of tags do not matter, and neither do white space and [the
 /// suffixes that Ginkgo adds](without_ginkgo_suffixes).
@@ -19,19 +17,16 @@ pub struct TestKey(String);
 
 /// The text without tags, in lower case and with single spaces. It stays the same when the tags of a test change, but
 /// is not unique within a suite.
-#[must_use]
 pub fn lowercase_without_tags(text: &str) -> String {
     strip_tags(without_ginkgo_suffixes(text)).to_lowercase()
 }
 
 /// Whether a spec of Kubernetes' suite restarts or stops components that other specs use.
-#[must_use]
 pub fn is_disruptive(text: &str) -> bool {
     text.contains("[Disruptive]")
 }
 
 /// Collapses white space to single spaces, and keeps the tags. The timing history uses this as a spec's key.
-#[must_use]
 pub fn collapse_white_space(text: &str) -> String {
     let mut collapsed = String::with_capacity(text.len());
     push_words(&mut collapsed, text);
@@ -39,7 +34,6 @@ pub fn collapse_white_space(text: &str) -> String {
 }
 
 /// The first tag that names a SIG, such as `sig-node`, or an empty string.
-#[must_use]
 pub fn sig(text: &str) -> &str {
     tags(text).find(|tag| tag.starts_with("sig-")).unwrap_or("")
 }
@@ -50,7 +44,6 @@ pub fn tags(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Whether `text` contains `query`. The position and order of tags are ignored, because they differ between releases.
-#[must_use]
 pub fn matches_query(query: &str, text: &str) -> bool {
     let has_tags = || tags(query).all(|query| tags(text).any(|tag| tag == query));
     text.contains(query)
@@ -59,7 +52,6 @@ pub fn matches_query(query: &str, text: &str) -> bool {
 
 /// The text without the lists that Ginkgo appends in JUnit files and logs: labels (`[sig-node, Conformance]`), version
 /// constraints (`[>= 1.2.0, < 2.0.0]`), and component version constraints (`[kubelet: [>=1.35]]`).
-#[must_use]
 pub fn without_ginkgo_suffixes(text: &str) -> &str {
     let mut rest = text.trim_end();
     // There is at most one list of each of the three kinds.
@@ -72,11 +64,8 @@ pub fn without_ginkgo_suffixes(text: &str) -> &str {
     rest
 }
 
-// === impl TestKey ===
-
 impl TestKey {
     /// The key of a spec's text.
-    #[must_use]
     pub fn of(text: &str) -> Self {
         let text = without_ginkgo_suffixes(text);
         let mut key = strip_tags(text);

@@ -3,13 +3,13 @@
 //! A session is one Ginkgo run on one cluster. An attempt is one execution of a spec or Ordered container.
 
 mod apply;
+mod missing_workers;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::status_names::*;
 pub use crate::counted::Failure;
 use crate::event::{Phase, Work};
 use crate::ids::{AttemptId, ClusterId, ProcessId, SessionId, TargetId};
@@ -18,7 +18,6 @@ use crate::plan::InitialForecast;
 use crate::remark::SpecWait;
 use crate::time::Timestamp;
 
-#[doc(hidden)]
 pub use apply::clusters_with_workers_warning;
 pub use apply::missing_workers_warning;
 
@@ -59,27 +58,20 @@ pub struct RunStatus {
     pub waiting: Vec<SpecWait>,
 }
 
-// === impl RunStatus ===
-
 impl RunStatus {
     /// The spec that a process runs in an attempt.
-    #[must_use]
     pub fn running(&self, process: ProcessId, attempt: AttemptId) -> Option<&RunningSpec> {
         let running = &self.sessions.get(&process.session)?.running;
         running.iter().find(|spec| spec.process == process && spec.attempt == attempt)
     }
 
     /// The name of a target, or its number if the status does not know it.
-    #[doc(hidden)]
-    #[must_use]
     pub fn target_name(&self, id: TargetId) -> String {
         let target = self.targets.get(id.0 as usize);
         target.map_or_else(|| format!("target {id}"), |target| target.name.clone())
     }
 
     /// Describes what a process's spec is waiting for; empty if unknown.
-    #[must_use]
-    #[doc(hidden)]
     pub fn wait_reason(&self, process: ProcessId) -> &str {
         self.waiting.iter().find(|wait| wait.process == process).map_or("", |wait| &wait.note)
     }
@@ -88,7 +80,6 @@ impl RunStatus {
 /// The reason why a run is queued.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[serde(rename = "Queue")]
 pub struct QueueReason {
     /// The run that is ahead in the queue.
     pub behind: String,
@@ -164,23 +155,16 @@ pub struct RefusedWorker {
     pub reason: String,
 }
 
-// === impl TargetStatus ===
-
 impl TargetStatus {
     /// Whether at least a fifth of the specs have finished. If the spec durations are only guesses, no remaining time
     /// is estimated before that point.
-    #[doc(hidden)]
-    #[must_use]
     pub fn has_enough_samples(&self) -> bool {
         self.done >= self.selected / 5
     }
 }
 
-// === impl RefusedWorker ===
-
 impl RefusedWorker {
     /// Describes the refusal in a sentence.
-    #[must_use]
     pub fn text(&self, target: &str) -> String {
         format!("worker {} cannot serve target {target}: {}", self.worker, self.reason)
     }
@@ -189,7 +173,6 @@ impl RefusedWorker {
 /// An estimate of the remaining time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[serde(rename = "Outlook")]
 pub struct RemainingTimeEstimate {
     /// When the forecast was made.
     pub at: Timestamp,
@@ -234,7 +217,6 @@ pub struct ClusterStatus {
 /// The period in which a worker is unresponsive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[serde(rename = "Silence")]
 pub struct UnresponsivePeriod {
     /// When the worker was last heard from.
     pub since: Timestamp,

@@ -75,13 +75,11 @@ impl TestedClusters {
     }
 
     /// The version of the attachment. It grows with each change.
-    #[must_use]
     pub fn version(&self) -> u64 {
         self.iter().map(|tested| 1 + tested.sessions.len() as u64).sum()
     }
 
     /// The content of the attachment.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         [HEADER, &serde_json::to_vec(self).unwrap_or_default()].concat()
     }

@@ -14,7 +14,6 @@ pub struct Moment(pub u64);
 
 impl Moment {
     /// The time from `earlier` to `self`; zero when `earlier` is later.
-    #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))
     }

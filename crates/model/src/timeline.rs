@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::timeline_names::*;
 use crate::event::{Event, EventKind};
 use crate::ids::{AttemptId, ClusterId};
 use crate::time::Timestamp;
@@ -49,7 +48,6 @@ pub struct PlannedSpan {
 
 /// The time span of a lost attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Loss")]
 pub struct LostAttemptSpan {
     /// When the attempt started. Equal to `to` if unknown.
     pub from: Timestamp,
@@ -93,8 +91,6 @@ pub struct TimelineRecorder {
     start_times: BTreeMap<AttemptId, Timestamp>,
 }
 
-// === impl Timeline ===
-
 impl Timeline {
     /// Merges a later timeline from the same or another coordinator. The first plan is kept.
     pub fn add(&mut self, later: Self) {
@@ -111,11 +107,8 @@ impl Timeline {
     }
 }
 
-// === impl TimelineRecorder ===
-
 impl TimelineRecorder {
     /// The timeline so far, without the planned schedule.
-    #[must_use]
     pub fn timeline(&self) -> &Timeline {
         &self.timeline
     }

@@ -6,14 +6,12 @@ use multibeam_text::{count, format_byte_size};
 use crate::text::escape_unprintable;
 
 /// A preformatted block with the full text, such as a failure message.
-#[must_use]
 pub fn code_block(caption: &str, text: &str) -> Markup {
     block(caption, &html! { (escape_unprintable(text)) })
 }
 
 /// A log block that shows at most `max_bytes`, favouring the end over the start. `full_log_hint` says where the full
 /// log is: `"all of it is in v1.36/e2e.log, from line 120"`.
-#[must_use]
 pub fn log_block(caption: &str, text: &str, max_bytes: usize, full_log_hint: &str) -> Markup {
     let Some((from, to)) = omitted_range(text, max_bytes) else {
         return code_block(caption, text);

@@ -6,7 +6,6 @@ use crate::state::State;
 use crate::text::escape_unprintable;
 
 /// A card for one list item, such as a group of failures. Its anchor is `#id`.
-#[must_use]
 pub fn card(id: &str, state: State, heading: &str, content: &Markup) -> Markup {
     html! {
         article class={ "card " (state.class()) } id=(id) aria-labelledby={ (id) "-heading" } tabindex="-1" {
@@ -18,7 +17,6 @@ pub fn card(id: &str, state: State, heading: &str, content: &Markup) -> Markup {
 
 /// A list of names and values: `definition_list(&[("Fails in", html! { "calico" })])`. Entries with an empty value are
 /// omitted.
-#[must_use]
 pub fn definition_list(entries: &[(&str, Markup)]) -> Markup {
     html! {
         dl.facts {
@@ -31,7 +29,6 @@ pub fn definition_list(entries: &[(&str, Markup)]) -> Markup {
 }
 
 /// Content that opens when its summary is clicked.
-#[must_use]
 pub fn collapsible(summary: &str, content: &Markup) -> Markup {
     html! { details { summary { (escape_unprintable(summary)) } (content) } }
 }

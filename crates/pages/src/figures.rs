@@ -19,7 +19,6 @@ pub struct Figure<'a> {
 }
 
 /// A row of key figures.
-#[must_use]
 pub fn key_figures(figures: &[Figure<'_>]) -> Markup {
     html! {
         dl.figures {
@@ -34,7 +33,6 @@ pub fn key_figures(figures: &[Figure<'_>]) -> Markup {
 }
 
 /// A stacked bar with a legend: `stacked_bar(&[(State::Passed, 412), (State::Failed, 3)])`.
-#[must_use]
 pub fn stacked_bar(parts: &[(State, usize)]) -> Markup {
     let parts: Vec<_> = parts.iter().filter(|(_, count)| *count > 0).collect();
     let total: usize = parts.iter().map(|(_, count)| count).sum();
@@ -53,7 +51,6 @@ pub fn stacked_bar(parts: &[(State, usize)]) -> Markup {
 }
 
 /// An inline bar whose length is the fraction `part / total`.
-#[must_use]
 pub fn bar(state: State, part: usize, total: usize) -> Markup {
     html! {
         svg.bar aria-hidden="true" { rect class=(state.class()) width=(percent(part, total)) {} }
@@ -66,7 +63,6 @@ fn percent(part: usize, total: usize) -> String {
 
 /// A small line chart of `values`, oldest first, with gaps for missing values. `label` is its text alternative:
 /// `"took 12s to 40s in 9 runs"`.
-#[must_use]
 pub fn sparkline(label: &str, values: &[Option<f64>]) -> Markup {
     const HEIGHT: f64 = 20.0;
     let highest = values.iter().flatten().copied().filter(|value| value.is_finite());

@@ -11,7 +11,6 @@ pub(crate) const SCRIPT: &str = include_str!("script/filter.js");
 /// If a row has `data-find` elements, only their text is searched. Rows can be wrapped in an element with a
 /// `data-group` attribute, whose value counts as part of each row's text. That element is hidden when none of its rows
 /// match.
-#[must_use]
 pub fn filter_input(id: &str, label: &str, rows: &str) -> Markup {
     html! {
         div.filter role="search" aria-label=(label) data-rows=(rows) hidden[true] {

@@ -20,7 +20,6 @@
 
 mod block;
 mod card;
-mod compat;
 mod figures;
 mod filter;
 mod page;
@@ -40,5 +39,3 @@ pub use state::{State, badge, verdict_banner};
 pub use table::{Column, state_cell, table};
 pub use text::{escape_unprintable, precise_duration, short_duration};
 pub use timeline::{Bar, BarKind, IncidentMark, Lane, Row, Timeline};
-
-pub use crate::compat::root_names::*;

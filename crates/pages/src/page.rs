@@ -91,7 +91,6 @@ impl Page {
     }
 
     /// Lets scripts and forms send requests to the server that the page comes from.
-    #[doc(hidden)]
     pub fn allow_server_requests(mut self) -> Self {
         self.allows_server_requests = true;
         self
@@ -110,7 +109,6 @@ impl Page {
     }
 
     /// Renders the HTML document.
-    #[must_use]
     pub fn render(self) -> String {
         let is_used = |tag: &str| self.sections.iter().any(|part| part.content.0.contains(tag));
         let component_scripts =
@@ -167,7 +165,6 @@ impl Page {
 }
 
 /// Inserts a menu of `(name, URL)` links into a rendered page, which may have been read from a file.
-#[must_use]
 pub fn with_menu(page: &str, links: &[(&str, String)]) -> String {
     let menu = html! {
         nav.menu aria-label="Pages" {

@@ -39,8 +39,6 @@ impl State {
     ];
 
     /// The human-readable label.
-    #[must_use]
-    #[doc(hidden)]
     pub fn label(self) -> &'static str {
         match self {
             Self::Missing => "no result",
@@ -50,7 +48,6 @@ impl State {
 
     /// The state's CSS class. It sets the variables `--tone` (text colour), `--ground` (background), and `--sign`
     /// (symbol).
-    #[must_use]
     pub fn class(self) -> &'static str {
         match self {
             Self::Passed => "passed",
@@ -72,13 +69,11 @@ impl Render for State {
 }
 
 /// A badge with a custom label, which must name the state: `badge(State::Failed, "3 failed")`.
-#[must_use]
 pub fn badge(state: State, label: &str) -> Markup {
     html! { span class={ "badge " (state.class()) } { (escape_unprintable(label)) } }
 }
 
 /// A page's main result, in large type: `verdict_banner(State::Passed, "This run can be certified.")`.
-#[must_use]
 pub fn verdict_banner(state: State, label: &str) -> Markup {
     html! { p class={ "verdict " (state.class()) } { (escape_unprintable(label)) } }
 }

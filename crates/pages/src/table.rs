@@ -30,7 +30,6 @@ impl Column<'_> {
 
 /// A table. `rows` are `tr` elements that each start with a sticky `th scope="row"`. A cell with the class `short`
 /// holds a name, and is only as wide as its content.
-#[must_use]
 pub fn table(caption: &str, columns: &[Column<'_>], rows: &Markup) -> Markup {
     let caption = escape_unprintable(caption);
     let is_matrix = columns.iter().any(|column| matches!(column, Column::Turned(_)));
@@ -46,7 +45,6 @@ pub fn table(caption: &str, columns: &[Column<'_>], rows: &Markup) -> Markup {
 }
 
 /// A cell with a state's symbol, and its label for screen readers. `link` points to the details.
-#[must_use]
 pub fn state_cell(state: State, link: Option<&str>) -> Markup {
     html! {
         td class=(state.class()) {

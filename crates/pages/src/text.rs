@@ -11,7 +11,6 @@ pub(crate) fn single_line(text: &str, max_chars: usize) -> String {
 }
 
 /// Formats a duration with at most two units: `12s`, `3m05s`, `2h07m`, `3d04h`.
-#[must_use]
 pub fn short_duration(time: Duration) -> String {
     let secs = time.as_secs();
     match secs {
@@ -23,7 +22,6 @@ pub fn short_duration(time: Duration) -> String {
 }
 
 /// Like [`short_duration`], but with tenths of a second below one minute. Used for the durations of specs.
-#[must_use]
 pub fn precise_duration(time: Duration) -> String {
     if time.as_millis() < 59_950 {
         format!("{:.1}s", time.as_secs_f64())

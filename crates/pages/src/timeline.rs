@@ -109,8 +109,6 @@ pub struct IncidentMark<'a> {
     pub text: Cow<'a, str>,
 }
 
-// === impl BarKind ===
-
 impl BarKind {
     /// The CSS class. It has one letter, or none for the most common kind, to keep the page small.
     fn class(self) -> &'static str {
@@ -138,8 +136,6 @@ impl BarKind {
         }
     }
 }
-
-// === impl Timeline ===
 
 impl Render for Timeline<'_> {
     fn render(&self) -> Markup {

@@ -41,7 +41,6 @@ pub struct AdmissionChange {
 }
 
 /// The fields that admission added to a pod or ConfigMap. The object needs its `managedFields`.
-#[must_use]
 pub fn added_fields(object: &Value) -> Vec<AdmissionChange> {
     let managers = json_items(&object["metadata"]["managedFields"]);
     let owners = Vec::from_iter(managers.iter().map(|manager| &manager["fieldsV1"]));
@@ -67,7 +66,6 @@ pub fn added_fields(object: &Value) -> Vec<AdmissionChange> {
 }
 
 /// The fields that admission added or replaced between a request and its response.
-#[must_use]
 pub fn changed_fields(request: &Value, response: &Value) -> Vec<AdmissionChange> {
     let mut changes = added_fields(response);
     collect_replaced("spec", &request["spec"], &response["spec"], &mut changes);
@@ -76,7 +74,6 @@ pub fn changed_fields(request: &Value, response: &Value) -> Vec<AdmissionChange>
 
 /// The needs (the cluster requirements in [`NEEDS`]) that are violated by admission's changes to an object. `object` is
 /// a description such as `pod web`.
-#[must_use]
 pub fn unmet_needs(object: &str, changes: &[AdmissionChange]) -> Vec<UnmetNeed> {
     let mut remaining = Vec::from_iter(changes);
     let mut violations = Vec::new();
@@ -104,7 +101,6 @@ pub fn unmet_needs(object: &str, changes: &[AdmissionChange]) -> Vec<UnmetNeed> 
 
 impl AdmissionChange {
     /// The name of the item, label, or annotation that was added, or the new image.
-    #[must_use]
     pub fn name(&self) -> Option<&str> {
         let field = self.field.as_str();
         let item = field.strip_suffix(']').and_then(|field| Some(field.rsplit_once('[')?.1));

@@ -15,7 +15,6 @@ use crate::observation::{Check, IpFamily, Observation, Observations, Outcome};
 
 /// The result of one probe during a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Probed")]
 pub struct ProbeDiagnosis {
     /// When the probe ended, in milliseconds since 1970.
     pub at: u64,
@@ -33,7 +32,6 @@ struct Failures<'a> {
 }
 
 /// The proven faults, worst first. A failure that only results from another is reported as part of its cause.
-#[must_use]
 pub fn diagnose(observations: &Observations) -> Vec<Fault> {
     let mut by_fault: BTreeMap<(Option<IpFamily>, FaultKind), Failures<'_>> = BTreeMap::new();
     for check in &observations.checks {
@@ -166,13 +164,11 @@ fn describe_evidence(
 }
 
 /// Describes the checks that were skipped, or that were inconclusive because the cluster may only be slow.
-#[must_use]
 pub fn describe_inconclusive(observations: &Observations) -> Vec<String> {
     [describe_skipped(observations), describe_undecided(observations, false)].concat()
 }
 
 /// Describes the checks that were skipped, for example for lack of permissions.
-#[must_use]
 pub fn describe_skipped(observations: &Observations) -> Vec<String> {
     describe_undecided(observations, true)
 }

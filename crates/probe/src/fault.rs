@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// A kind of fault, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[serde(rename = "Kind")]
 pub enum FaultKind {
     /// A webhook or policy keeps pods from being created.
     Admission,
@@ -155,7 +154,6 @@ impl FaultKind {
 }
 
 /// Whether the spec with this name needs a part of the network that a probe checks.
-#[must_use]
 pub fn spec_needs_network(spec: &str) -> bool {
     let kinds = [
         FaultKind::AcrossNodes,
@@ -171,8 +169,6 @@ pub fn spec_needs_network(spec: &str) -> bool {
 impl Fault {
     /// Whether the fault or its consequences break the spec with this text. `None` if that depends on whether and where
     /// the spec runs pods.
-    #[must_use]
-    #[doc(hidden)]
     pub fn breaks_spec(&self, spec: &str) -> Option<bool> {
         if self.is_minor {
             return Some(false);
@@ -189,7 +185,6 @@ impl Fault {
     }
 
     /// A one-line description of the fault and its consequences.
-    #[must_use]
     pub fn headline(&self) -> String {
         if self.follows.is_empty() {
             self.what.clone()

@@ -12,22 +12,17 @@
 //! time during which the cluster was otherwise responsive. After half that time, the fault is suspected. Any other
 //! check that does not pass is inconclusive, and listed by [`describe_inconclusive`].
 
-#[doc(hidden)]
 pub mod admission;
 mod causes;
-mod compat;
 mod diagnose;
 mod fault;
 mod messages;
 mod mode;
-#[doc(hidden)]
 pub mod needs;
 mod observation;
 mod pod;
 mod script;
-#[doc(hidden)]
 pub mod state;
-#[doc(hidden)]
 pub mod suspicion;
 mod topology;
 mod tracker;
@@ -36,7 +31,6 @@ mod tracker;
 mod tests;
 
 pub use diagnose::{ProbeDiagnosis, describe_inconclusive, describe_skipped, diagnose};
-#[doc(hidden)]
 pub use fault::spec_needs_network;
 pub use fault::{Fault, FaultKind};
 pub use mode::Mode;
@@ -45,5 +39,3 @@ pub use topology::{
     Dns, Node, ProbePodRole, ProbeTopology, Service, dns_domain, newest_agnhost_image, sample_nodes,
 };
 pub use tracker::{CheckRound, CheckTracker};
-
-pub use crate::compat::root_names::*;

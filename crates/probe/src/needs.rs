@@ -180,13 +180,11 @@ pub struct Checkup {
 
 impl Pattern {
     /// Whether the table gives no pattern.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.source.is_empty()
     }
 
     /// Whether the pattern is found in a text.
-    #[must_use]
     pub fn is_match(&self, text: &str) -> bool {
         !self.is_empty() && self.regex().is_match(text)
     }
@@ -199,7 +197,6 @@ impl Pattern {
 
 impl Need {
     /// Whether the spec with this name cannot pass without the need.
-    #[must_use]
     pub fn is_needed_by(&self, spec: &str) -> bool {
         !self.only_explains && self.specs.is_match(spec) && !self.exempt_specs.is_match(spec)
     }
@@ -207,7 +204,6 @@ impl Need {
 
 impl UnmetNeed {
     /// Creates an entry for the need `id`, with the proof shortened to one line.
-    #[must_use]
     pub fn new(id: &str, proof: &str) -> Self {
         let line = Vec::from_iter(proof.split_whitespace()).join(" ");
         let proof = shorten(&sanitize_line(&line), MAX_PROOF_CHARS).into_owned();
@@ -215,7 +211,6 @@ impl UnmetNeed {
     }
 
     /// The need's row of the table; `None` if only a newer version has it.
-    #[must_use]
     pub fn need(&self) -> Option<&'static Need> {
         NEEDS.iter().find(|need| need.id == self.need_id)
     }

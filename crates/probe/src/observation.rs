@@ -69,7 +69,6 @@ pub enum Check {
 
 /// An IP family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "Family")]
 pub enum IpFamily {
     /// Version 4.
     IPv4,
@@ -79,7 +78,6 @@ pub enum IpFamily {
 
 /// Identifies a check by its kind, source, destination, and IP family.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "Path")]
 pub struct CheckPath {
     /// The kind of check.
     pub check: Check,
@@ -157,7 +155,6 @@ impl IpFamily {
 
 impl CheckPath {
     /// A check that is not run from a pod. `to` may be empty.
-    #[must_use]
     pub fn at(check: Check, to: &str) -> Self {
         Self { check, from: String::new(), to: to.to_owned(), second: None }
     }
@@ -165,8 +162,6 @@ impl CheckPath {
 
 impl Observations {
     /// The observations of a probe that could not start.
-    #[must_use]
-    #[doc(hidden)]
     pub fn not_started(reason: String) -> Self {
         let path = CheckPath::at(Check::Setup, "");
         let checks = vec![Observation { path, outcome: Outcome::Skipped, said: reason }];

@@ -4,7 +4,6 @@ use serde_json::Value;
 
 /// The reason of the event for each new attempt to replace a broken sandbox. If the runtime cannot delete that sandbox,
 /// only this event repeats, and the original failure is reported once.
-#[doc(hidden)]
 pub const SANDBOX_RETRY_REASON: &str = "SandboxChanged";
 
 /// Why a container waits.
@@ -28,7 +27,6 @@ pub enum ContainerWaitReason {
 
 impl ContainerWaitReason {
     /// Reads the kubelet's reason, such as `ImagePullBackOff`.
-    #[must_use]
     pub fn from_reason(reason: &str) -> Self {
         match reason {
             "" | "ContainerCreating" | "PodInitializing" => Self::Starting,
@@ -46,50 +44,42 @@ impl ContainerWaitReason {
     }
 
     /// Whether the container lacks its image.
-    #[must_use]
     pub fn lacks_image(self) -> bool {
         matches!(self, Self::PullFailed | Self::ImageUnusable)
     }
 }
 
 /// Whether a pod in this phase has ended.
-#[must_use]
 pub fn is_terminal_pod_phase(phase: &str) -> bool {
     matches!(phase, "Succeeded" | "Failed")
 }
 
 /// Whether this termination reason means that the container never started.
-#[must_use]
 pub fn is_start_error(reason: &str) -> bool {
     matches!(reason, "StartError" | "ContainerCannotRun")
 }
 
 /// Whether a pod has failed for this reason because its node is full.
-#[must_use]
 pub fn is_node_full(reason: &str) -> bool {
     reason.starts_with("OutOf")
 }
 
 /// Whether the message of a failed sandbox blames the sandbox's image.
-#[must_use]
 pub fn lacks_sandbox_image(message: &str) -> bool {
     ["sandbox image", "pull image", "pulling image"].iter().any(|phrase| message.contains(phrase))
 }
 
 /// A JSON string; empty if the value is something else.
-#[must_use]
 pub fn json_str(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
 /// The items of a JSON array; none if the value is something else.
-#[must_use]
 pub fn json_items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
 /// A condition of an object; null if the object has none of this type.
-#[must_use]
 pub fn status_condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
     let mut conditions = json_items(&object["status"]["conditions"]).iter();
     conditions.find(|condition| condition["type"] == kind).unwrap_or(&Value::Null)

@@ -96,7 +96,6 @@ pub enum Certainty {
 impl Certainty {
     /// How long a check must keep failing to reach this certainty. The time grows with `pod_start`, the start-up time
     /// of the probe's first pod, because load that delays the kubelet also delays components such as kube-proxy.
-    #[must_use]
     pub fn required_failure_time(self, base_threshold: Duration, pod_start: Duration) -> Duration {
         let time_to_prove =
             (2 * pod_start).clamp(base_threshold, MAX_SLOW_CLUSTER_FACTOR * base_threshold);
@@ -109,7 +108,6 @@ impl Certainty {
 
 impl Suspicions {
     /// Whether nothing is suspected.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.faults.is_empty() && self.unmet.is_empty()
     }
@@ -128,7 +126,6 @@ impl Suspicions {
     }
 
     /// The problems of a list that were suspected by `deadline`, each with its start time.
-    #[must_use]
     pub fn suspected_as_of<T: Problem>(
         &self,
         list: &[Suspicion<T>],
@@ -140,7 +137,6 @@ impl Suspicions {
     }
 
     /// Describes the first suspected problem that prevents the named spec from passing.
-    #[must_use]
     pub fn blocker_for(&self, spec: &str) -> Option<&str> {
         let faults = self.faults.iter().map(|suspicion| &suspicion.problem);
         let needs = self.unmet.iter().filter_map(|suspicion| suspicion.problem.need());

@@ -61,7 +61,6 @@ impl ProbePodRole {
     pub const ALL: [Self; 2] = [Self::Client, Self::Server];
 
     /// The name of the role, which is also the name of its port.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Client => "client",
@@ -71,7 +70,6 @@ impl ProbePodRole {
 
     /// The role's port for TCP and UDP. The client uses the port of the suite's webhooks, so that the same firewall
     /// rules apply.
-    #[must_use]
     pub fn port(self) -> u16 {
         match self {
             Self::Client => 8444,
@@ -80,7 +78,6 @@ impl ProbePodRole {
     }
 
     /// The name of the role's pod on the node with this index.
-    #[must_use]
     pub fn pod(self, node: usize) -> String {
         format!("{}-{node}", self.name())
     }
@@ -88,7 +85,6 @@ impl ProbePodRole {
 
 impl Service {
     /// The name of the Service for the node with this index.
-    #[must_use]
     pub fn name(node: usize) -> String {
         format!("node-{node}")
     }
@@ -96,7 +92,6 @@ impl Service {
 
 /// Chooses the nodes to probe: all of them, or in a large cluster an evenly spaced sample in name order. The nodes of a
 /// pool or zone have similar names, so the sample tends to include each pool and zone.
-#[must_use]
 pub fn sample_nodes<T: Ord + Clone>(mut nodes: Vec<T>) -> Vec<T> {
     nodes.sort();
     let sample_size = nodes.len().min(MAX_NODES);
@@ -116,7 +111,6 @@ pub fn newest_agnhost_image<'a>(images: impl IntoIterator<Item = &'a str>) -> Op
 
 /// The domain that a suite expects, given its `--dns-domain`. A value that would be unsafe in a shell command is
 /// replaced by the default.
-#[must_use]
 pub fn dns_domain(configured: Option<&str>) -> String {
     let is_name = |name: &&str| name.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
     configured.filter(is_name).unwrap_or("cluster.local").to_owned()

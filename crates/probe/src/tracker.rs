@@ -78,7 +78,6 @@ pub struct CheckRound {
 
 impl CheckRound {
     /// The script for `sh -c`. Pass its output to [`CheckTracker::record_round_output`].
-    #[must_use]
     pub fn script(&self) -> String {
         build_script(&self.commands, self.timeout_secs)
     }
@@ -86,7 +85,6 @@ impl CheckRound {
 
 impl CheckTracker {
     /// A tracker without checks. A check counts as failed when it has been failing for `failure_threshold`.
-    #[must_use]
     pub fn new(topology: ProbeTopology, failure_threshold: Duration) -> Self {
         let (age, pod_start, slow_client_timeouts, entries, running, serving) = Default::default();
         Self {
@@ -112,7 +110,6 @@ impl CheckTracker {
     }
 
     /// Notes that a check has not worked yet, and may only be slow.
-    #[doc(hidden)]
     pub fn mark_pending(&mut self, path: CheckPath, message: &str) {
         self.set(path, Outcome::Open, message, false);
     }
@@ -150,7 +147,6 @@ impl CheckTracker {
     }
 
     /// The current outcome of a check.
-    #[must_use]
     pub fn outcome(&self, path: &CheckPath) -> Outcome {
         self.outcome_with(path, Certainty::Proven)
     }
@@ -170,7 +166,6 @@ impl CheckTracker {
 
     /// Updates the start and readiness checks from the probe's pods and their events. `nodes` has the Node objects on
     /// which the pods are not running yet.
-    #[doc(hidden)]
     pub fn update_from_pods(&mut self, pods: &Value, events: &Value, nodes: &[Value]) {
         for index in 0..self.topology.nodes.len() {
             if let [Some(client), Some(server)] =
@@ -241,7 +236,6 @@ impl CheckTracker {
     }
 
     /// Updates the scheduling check from a pod list. `name` is the pod that kube-scheduler has to place.
-    #[doc(hidden)]
     pub fn update_scheduling_check(&mut self, pods: &Value, name: &str) {
         let Some(pod) = find_by_name(pods, name) else { return };
         let path = CheckPath::at(Check::Schedule, "");
@@ -254,7 +248,6 @@ impl CheckTracker {
     }
 
     /// Updates the endpoint checks from a list of EndpointSlices.
-    #[doc(hidden)]
     pub fn update_endpoint_checks(&mut self, slices: &Value) {
         for index in Vec::from_iter(self.running.keys().copied()) {
             let node = &self.topology.nodes[index];
@@ -277,14 +270,11 @@ impl CheckTracker {
     }
 
     /// Whether the pods of the node with this index run.
-    #[must_use]
     pub fn is_running(&self, node: usize) -> bool {
         self.running.contains_key(&node)
     }
 
     /// The next checks for the client on a node; `None` if there are none at the moment.
-    #[must_use]
-    #[doc(hidden)]
     pub fn next_round(&self, node: usize) -> Option<CheckRound> {
         let mut planned = plan::runnable_checks(&self.topology, &self.running, node);
         planned.retain(|(path, _)| matches!(self.outcome(path), Outcome::Open | Outcome::Failed));
@@ -301,7 +291,6 @@ impl CheckTracker {
     }
 
     /// Records the output of a round, which ended `elapsed` after the previous one.
-    #[doc(hidden)]
     pub fn record_round_output(&mut self, round: CheckRound, output: &str, elapsed: Duration) {
         let mut answers = parse_results(&round.commands, output);
         // If the client cannot even reach itself in time, it is overloaded, and its failures to reach other pods do not
@@ -333,7 +322,6 @@ impl CheckTracker {
     }
 
     /// Whether all checks that matter are decided, so that the probe can end.
-    #[must_use]
     pub fn is_settled(&self) -> bool {
         let observations = self.observations();
         let is_down =
@@ -345,14 +333,11 @@ impl CheckTracker {
     }
 
     /// The current results of all checks.
-    #[must_use]
     pub fn observations(&self) -> Observations {
         self.observations_with(Certainty::Proven)
     }
 
     /// The faults that the checks show with this certainty.
-    #[doc(hidden)]
-    #[must_use]
     pub fn faults(&self, certainty: Certainty) -> Vec<Fault> {
         let mut faults = diagnose(&self.observations_with(certainty));
         faults.retain(|fault| !fault.is_minor);

@@ -94,7 +94,6 @@ impl fmt::Display for Checksums {
 
 /// Whether a directory's checksums list a `run.json`. If so, the directory is a Multibeam run even if its `run.json` is
 /// missing, and must not be mistaken for another tool's results.
-#[must_use]
 pub fn checksums_list_run_json(directory: &Path) -> bool {
     Checksums::read(directory).is_ok_and(|checksums| checksums.files.contains_key(RUN_JSON))
 }
@@ -119,7 +118,6 @@ pub(crate) fn read_verified_json<T: DeserializeOwned>(
 
 /// Whether a file must not be missing: without it, a failed run could appear to have passed, or tests could vanish from
 /// the results.
-#[must_use]
 pub fn is_essential_file(name: &str) -> bool {
     let mut in_plugin = name.split('/').skip_while(|part| *part != PLUGINS).skip(2);
     [RUN_JSON, COMMAND_JOB_FILE, ERROR_MARKER_FILE].contains(&name)

@@ -60,8 +60,6 @@ struct DirectoryResults {
     errors: Vec<ReadError>,
 }
 
-// === impl ResultCollector ===
-
 impl<'a, 'o> ResultCollector<'a, 'o> {
     pub(crate) fn new(root: &'a Path, observer: Option<SpecObserver<'o>>) -> Self {
         let (directories, warnings) = Default::default();
@@ -305,8 +303,6 @@ fn group_by_target(
     }
     groups
 }
-
-// === impl DirectoryResults ===
 
 impl DirectoryResults {
     fn add(&mut self, other: Self) {

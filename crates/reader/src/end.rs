@@ -61,8 +61,6 @@ pub enum ReportedRunStatus {
     Incomplete(IncompleteReason),
 }
 
-// === impl TargetRunStatus ===
-
 impl TargetRunStatus {
     /// Determines how a run ended. Each outcome is paired with `true` for a test, or `false` for a suite node.
     pub fn from_outcomes<'a>(
@@ -85,8 +83,6 @@ impl TargetRunStatus {
         }
     }
 }
-
-// === impl ReportedRunStatus ===
 
 impl ReportedRunStatus {
     /// The combined status of the suites in a Ginkgo JSON report.
@@ -123,8 +119,6 @@ impl ReportedRunStatus {
         if rank(&other) > rank(&self) { other } else { self }
     }
 }
-
-// === impl IncompleteReason ===
 
 impl fmt::Display for IncompleteReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -41,11 +41,9 @@ pub enum ReadError {
     #[error("{}", path.display())]
     NoSummary { path: PathBuf, source: io::Error },
     /// A run has only its plan, `expected.json`, and no results.
-    #[doc(hidden)]
     #[error("run {run} {why}")]
     NoResults { run: String, why: NoResultsReason },
     /// Something in an archive cannot be read.
-    #[doc(hidden)]
     #[error("in {}", path.display())]
     InArchive { path: PathBuf, source: Box<Self> },
     /// The results of one target in a Multibeam run cannot be read.
@@ -54,7 +52,6 @@ pub enum ReadError {
 }
 
 /// Why a run has only its `expected.json`.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoResultsReason {
     /// The run failed to start, for this reason.
@@ -175,7 +172,6 @@ impl ReadError {
     }
 
     /// A suggestion for fixing the error.
-    #[must_use]
     pub fn hint(&self) -> Option<&'static str> {
         Some(match self {
             Self::File { source: FileError::Summary(error), .. } => error.hint(),

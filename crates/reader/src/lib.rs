@@ -38,10 +38,8 @@
 
 mod archive;
 mod cases;
-#[doc(hidden)]
 pub mod checksums;
 mod collect;
-mod compat;
 mod context;
 mod end;
 mod error;
@@ -57,15 +55,12 @@ mod outcome;
 pub mod outcomes;
 pub mod own;
 pub mod plugins;
-#[doc(hidden)]
 pub mod recorded;
-#[doc(hidden)]
 pub mod roster;
 mod search;
 mod sonobuoy;
 mod time;
 pub mod trend;
-#[doc(hidden)]
 pub mod unpack;
 
 #[cfg(test)]
@@ -82,7 +77,5 @@ pub use model::{
 };
 pub use outcome::Outcome;
 pub use own::RunResults;
-pub use search::{DiscoveredRuns, discover_runs};
+pub use search::{DiscoveredRuns, discover_runs, find_with_unfinished};
 pub use sonobuoy::sonobuoy_results;
-
-pub use crate::compat::root_names::*;

@@ -1,8 +1,6 @@
 //! Upper limits for reading test results. Archives and XML are also subject to [the limits of
 //! `verify`](multibeam_conformance::limits).
 
-pub use crate::compat::limits_names::*;
-
 /// Bytes of a `run.json` or `timeline.json`.
 pub const MAX_SUMMARY_BYTES: u64 = 64 << 20;
 

@@ -124,7 +124,6 @@ impl RunLocation {
     /// Builds a run without tests to stand in for a location that cannot be read, so that the previous run is not
     /// mistaken for the newest. Its targets are marked as incomplete. It has no target if the location is an archive
     /// that seems unrelated to tests: one that has no usable results, is not empty, and is not named like a run.
-    #[must_use]
     pub fn placeholder_for_unreadable(&self, error: ReadError, now: Timestamp) -> Run {
         // `InputError::Entry` means an entry such as a symbolic link, which is typical of archives that are not test
         // results.
@@ -159,7 +158,6 @@ impl RunLocation {
 
     /// The modification time, capped at `now`. A run that only has a log so far uses the log's time, so it counts as
     /// active while the log grows.
-    #[must_use]
     pub fn modified_at(&self, now: Timestamp) -> Option<Timestamp> {
         let log =
             self.files.first().filter(|_| self.files.iter().all(|file| file.ends_with(E2E_LOG)));

@@ -24,7 +24,6 @@ pub struct Run {
     /// The display name: Multibeam's run id, or the build number.
     pub name: String,
     /// The `name` of a Multibeam run, which it shares with other runs of its run file.
-    #[doc(hidden)]
     pub given_name: Option<String>,
     /// When it started, if its files say so.
     pub started: Option<Timestamp>,
@@ -66,14 +65,11 @@ pub struct TargetRun {
     pub suites: Vec<SuiteHeader>,
     /// Whether specs that never ran may look unselected. This happens in the JUnit file of a suite that `--fail-fast`
     /// stopped.
-    #[doc(hidden)]
     pub may_hide_specs: bool,
     /// All specs of its suites, also those that did not run.
-    #[doc(hidden)]
     pub roster: SpecRoster,
     /// The metadata that the run recorded for `multibeam grid --gate`, which decides from the test history whether a CI
     /// job passes.
-    #[doc(hidden)]
     pub recorded: Option<TargetRunMetadata>,
 }
 
@@ -101,7 +97,6 @@ pub struct Test {
     pub line: Option<u64>,
     /// Whether this spec, or another with the same name, was selected but could not run, for example because the run
     /// was stopped.
-    #[doc(hidden)]
     pub lacks_result: bool,
     /// The offset in `name` after the class or package prefix.
     pub(crate) unqualified_name_offset: usize,
@@ -121,8 +116,6 @@ pub enum TestRole {
     Repeat,
 }
 
-// === impl Run ===
-
 impl Run {
     /// The run, if all of its files could be read.
     ///
@@ -134,7 +127,6 @@ impl Run {
 }
 
 /// Reduces runs to their outcomes, for comparison. A run without a start time is assigned a [sort time](crate::order).
-#[must_use]
 pub fn into_run_outcomes(runs: Vec<Run>) -> Vec<outcomes::Run> {
     let sort_inputs = runs.iter().map(|run| RunSortInput {
         target: "",
@@ -151,12 +143,8 @@ pub fn into_run_outcomes(runs: Vec<Run>) -> Vec<outcomes::Run> {
     runs.into_iter().zip(times).map(to_outcomes).collect()
 }
 
-// === impl TargetRun ===
-
 impl TargetRun {
     /// Whether the results are complete enough to distinguish unselected tests from deleted ones.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_complete(&self) -> bool {
         let has_run = |test: &Test| test.role == TestRole::Test && test.outcome.failed().is_some();
         !matches!(self.end, TargetRunStatus::Running | TargetRunStatus::Incomplete(_))
@@ -166,7 +154,6 @@ impl TargetRun {
     }
 
     /// Only the outcomes of the tests that count.
-    #[must_use]
     pub fn into_outcomes(self) -> outcomes::Target {
         let mut target =
             outcomes::Target { name: self.name, labels: self.labels, ..Default::default() };
@@ -185,8 +172,6 @@ impl TargetRun {
     }
 }
 
-// === impl Test ===
-
 impl Test {
     pub(crate) fn new(name: String, role: TestRole, outcome: Outcome) -> Self {
         Self {
@@ -204,13 +189,11 @@ impl Test {
     }
 
     /// The test's name without its class or package.
-    #[must_use]
     pub fn unqualified_name(&self) -> &str {
         self.name.get(self.unqualified_name_offset..).unwrap_or(&self.name)
     }
 
     /// The name of the parent test, if this is a Go subtest.
-    #[must_use]
     pub fn parent(&self) -> Option<&str> {
         self.ancestors().next()
     }
@@ -227,7 +210,6 @@ impl Test {
     }
 
     /// Whether the test failed, other than by repeating another test's failure.
-    #[must_use]
     pub fn has_failed(&self) -> bool {
         self.role != TestRole::Repeat && self.outcome.failed() == Some(true)
     }
@@ -235,7 +217,6 @@ impl Test {
 
 /// For each spec that failed in any run, adds a skipped result to the runs that did not select it. This is needed
 /// because an absent test can [count as passed](crate::trend::counted_results), since some tools list only failures.
-#[doc(hidden)]
 pub fn mark_unselected_failures_skipped(runs: &mut [Run]) {
     let tests = runs.iter().flat_map(|run| &run.targets).flat_map(|target| &target.tests);
     let failed =

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use multibeam_model::Timestamp;
 
-pub use crate::compat::order_names::*;
 use crate::layout::is_commit;
 use crate::time;
 
@@ -35,7 +34,6 @@ pub struct RunSortTime {
 
 /// Assigns a sort time to each run. A run without a start time gets an estimate, which is then adjusted to lie after
 /// the lower-numbered runs of its target, and before the higher-numbered ones.
-#[must_use]
 pub fn assign_sort_times(inputs: &[RunSortInput<'_>]) -> Vec<RunSortTime> {
     let initial_time = |input: &RunSortInput<'_>| {
         // Ignore a date in the name that is well after the modification time.
@@ -80,7 +78,6 @@ pub fn assign_sort_times(inputs: &[RunSortInput<'_>]) -> Vec<RunSortTime> {
 
 /// The sort key of a run, oldest first: its time in nanoseconds, and then its name. Numbers in names are compared
 /// numerically, so `run-9` sorts before `run-10`.
-#[must_use]
 pub fn sort_key(time: i64, run: &str) -> impl Ord + '_ {
     (time, numbers(run), run)
 }

@@ -24,7 +24,6 @@ pub enum Outcome {
 
 impl Outcome {
     /// Whether the test failed; `None` if it neither failed nor passed.
-    #[must_use]
     pub fn failed(&self) -> Option<bool> {
         match self {
             Self::Passed | Self::Flaked => Some(false),

@@ -38,7 +38,6 @@ pub struct Target {
 
 /// The specs that were running when their last allowed attempt lost its process, worker, or cluster. A forced cancel
 /// loses no spec. Whitespace in the names is collapsed.
-#[must_use]
 pub fn lost_specs(target: &TargetJson) -> BTreeSet<String> {
     target.lost_specs().map(|(spec, _)| collapse_white_space(spec)).collect()
 }
@@ -58,11 +57,8 @@ pub(crate) fn mark_interrupted<'a>(
     }
 }
 
-// === impl Run ===
-
 impl Run {
     /// Builds a Multibeam run from its summary, and the outcomes of its targets in the summary's order.
-    #[must_use]
     pub fn of(summary: &RunJson, outcomes: Vec<Target>) -> Self {
         let targets = summary.targets.iter().zip(outcomes).map(|(target, mut outcomes)| {
             mark_interrupted(summary, target, outcomes.specs.iter_mut());
@@ -74,8 +70,6 @@ impl Run {
     }
 }
 
-// === impl Target ===
-
 impl Target {
     /// Adds the outcome of a suite node.
     pub fn add_suite_node(&mut self, node: String, outcome: Outcome) {
@@ -84,13 +78,11 @@ impl Target {
     }
 
     /// Whether an outcome counts toward the totals. A spec always counts; a suite node counts only if it failed.
-    #[must_use]
     pub fn counts_toward_totals(&self, name: &String, outcome: &Outcome) -> bool {
         outcome.failed() == Some(true) || !self.suite_nodes.contains(name)
     }
 
     /// How the run ended, given these outcomes and the status that its files report.
-    #[must_use]
     pub fn final_status(&self, status: ReportedRunStatus) -> TargetRunStatus {
         let is_spec = |name: &String| !self.suite_nodes.contains(name);
         TargetRunStatus::from_outcomes(

@@ -23,16 +23,12 @@ use multibeam_results::{RunJson, TargetJson};
 use multibeam_state::{Activity, Phase, is_liveness_observable, observe_phase, was_executed_in};
 use serde::de::Error as _;
 pub use summary::{run_from_summary, tests_from_report};
-#[doc(hidden)]
 pub use summary::{run_with_rosters, tests_with_roster};
 
 use crate::cases::{FileResults, merge_tests};
 use crate::checksums::{Checksums, checksums_list_run_json, is_essential_file, read_verified_json};
-pub use crate::compat::own_names::*;
-#[doc(hidden)]
 pub use crate::context::{add_context, read_contexts};
 use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
-#[doc(hidden)]
 pub use crate::error::NoResultsReason;
 use crate::error::ReadError;
 use crate::files::read_file_with_limit;
@@ -52,13 +48,11 @@ pub struct RunResults {
 }
 
 /// Whether a directory holds the results of a run.
-#[must_use]
 pub fn has_run_json(directory: &Path) -> bool {
     directory.join(RUN_JSON).is_file()
 }
 
 /// Whether `path` exists, and is neither a Multibeam run directory nor the id of a run in `results`.
-#[must_use]
 pub fn is_from_other_tool(results: &Path, path: &Path) -> bool {
     path.exists() && !has_run_json(path) && !has_run_json(&results.join(path))
 }
@@ -70,8 +64,6 @@ pub(crate) fn is_run_marker_file(path: &str) -> bool {
 
 /// Whether a directory is a run, with or without results, judging only by its plan and summary and not by its hidden
 /// state files.
-#[doc(hidden)]
-#[must_use]
 pub fn has_run_files(directory: &Path) -> bool {
     // Other tools also write an `expected.json`, so a damaged one counts only if the directory is named like a run id.
     let name = RunDirectory::at(directory).name();
@@ -92,7 +84,6 @@ pub(crate) fn has_results(directory: &Path) -> bool {
 ///
 /// # Errors
 /// When the record is damaged, or has another format.
-#[doc(hidden)]
 pub fn read_expected_results(run_dir: &Path) -> Result<Option<ExpectedResults>, ReadError> {
     match read_verified_json::<ExpectedResults>(run_dir, EXPECTED_JSON)? {
         Some(ExpectedResults { format, .. }) if format != EXPECTED_JSON_FORMAT => {
@@ -106,8 +97,6 @@ pub fn read_expected_results(run_dir: &Path) -> Result<Option<ExpectedResults>, 
 }
 
 /// Why a run has no results. `None` if it has results, or may still produce them.
-#[doc(hidden)]
-#[must_use]
 pub fn no_results_reason(run: &RunDirectory) -> Option<NoResultsReason> {
     let expected =
         (!has_results(run.path())).then(|| read_expected_results(run.path()))?.ok()??;
@@ -123,8 +112,6 @@ pub fn no_results_reason(run: &RunDirectory) -> Option<NoResultsReason> {
 
 /// The state of a run, from the lifecycle phase in its hidden files. Falls back to its `run.json` if those files are
 /// missing, copied, or owned by another user.
-#[doc(hidden)]
-#[must_use]
 pub fn determine_run_state(run: &RunDirectory, summary: Option<&RunJson>) -> RunState {
     match observe_phase(run) {
         _ if matches!(no_results_reason(run), Some(NoResultsReason::NotStarted(_))) => {
@@ -153,8 +140,6 @@ fn exists(run: &RunDirectory) -> bool {
 }
 
 /// All runs in a results directory, including those that did not start, oldest first. (Ids start with the time.)
-#[doc(hidden)]
-#[must_use]
 pub fn all_run_directories(results: &Path) -> Vec<RunDirectory> {
     let entries = fs::read_dir(results).into_iter().flatten().flatten();
     let mut names =
@@ -168,7 +153,6 @@ pub fn all_run_directories(results: &Path) -> Vec<RunDirectory> {
 }
 
 /// All runs in a results directory, the oldest first, except those that did not start.
-#[must_use]
 pub fn runs_in(results: &Path) -> Vec<RunDirectory> {
     let mut runs = all_run_directories(results);
     runs.retain(|run| !matches!(no_results_reason(run), Some(NoResultsReason::NotStarted(_))));
@@ -204,7 +188,6 @@ pub fn find_run_by_id_or_path(
 }
 
 /// The timeline in the directory of a run; an empty one if there is none that can be read.
-#[must_use]
 pub fn read_timeline(directory: &Path, run: &str) -> Timeline {
     let bytes =
         read_file_with_limit(&directory.join(TIMELINE), MAX_SUMMARY_BYTES).unwrap_or_default();
@@ -264,14 +247,11 @@ impl RunResults {
     }
 
     /// The run in a directory, if it has a valid run.json.
-    #[must_use]
     pub fn try_in_directory(directory: &Path) -> Option<Self> {
         Self::in_directory(directory.to_owned()).ok()
     }
 
     /// The state of the run.
-    #[doc(hidden)]
-    #[must_use]
     pub fn state(&self) -> RunState {
         determine_run_state(&RunDirectory::at(&self.directory), Some(&self.summary))
     }
@@ -297,7 +277,6 @@ impl RunResults {
     ///
     /// # Errors
     /// Names the first file that is damaged.
-    #[doc(hidden)]
     pub fn verify_checksums(&self, is_selected: impl Fn(&str) -> bool) -> Result<(), ReadError> {
         Checksums::read(&self.directory)?.check(is_selected)
     }
@@ -309,7 +288,6 @@ impl RunResults {
     }
 
     /// Reads the tests of all targets.
-    #[must_use]
     pub fn read(&self) -> Run {
         let mut plugin_status = Vec::new();
         let target_tests = self.summary.targets.iter().map(|target| {
@@ -393,7 +371,6 @@ impl RunResults {
 
     /// Reads the newest earlier runs in `results` that share a target with this run, up to [`MAX_EARLIER_RUNS`] and
     /// [`MAX_EARLIER_REPORT_BYTES`]. Reruns are excluded.
-    #[must_use]
     pub fn read_earlier_runs(&self, results: &Path) -> Vec<Run> {
         let is_shared = |target: &&TargetJson| {
             self.summary.targets.iter().any(|current| current.name == target.name)

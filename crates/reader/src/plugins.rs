@@ -16,7 +16,6 @@ use multibeam_results::plugins::{
 use multibeam_results::run_json::{RunJson, SpecStateJson, TargetJson};
 
 use crate::cases::{FileResults, merge_tests};
-pub use crate::compat::plugins_names::*;
 use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
 use crate::error::{FileError, ReadError};
 use crate::files::{file_name_lossy, read_file_with_limit};
@@ -47,7 +46,6 @@ pub struct PluginResults {
 }
 
 /// Whether a test belongs to a plugin.
-#[must_use]
 pub fn is_plugin_test(name: &str) -> bool {
     let plugin = name.strip_prefix(TEST_NAME_PREFIX).and_then(|rest| rest.split_once(": "));
     plugin.is_some_and(|(plugin, _)| !plugin.contains(' '))
@@ -153,7 +151,6 @@ fn read_file(
 }
 
 /// Reads the results of a plugin in the directory of a target.
-#[must_use]
 pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
     let directory = target_dir.join(PLUGINS).join(&record.name);
     let (mut content, mut error) = (FileResults::default(), None);

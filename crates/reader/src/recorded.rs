@@ -24,7 +24,6 @@ pub use crate::metadata::TargetRunMetadata;
 use crate::model::{Run, TargetRun};
 use crate::own::{RunResults, has_results, no_results_reason, read_expected_results};
 use crate::plugins::is_plugin_test;
-pub use crate::search::find_with_unfinished as find;
 
 /// Like [`RunLocation::read`], but also includes the targets that the run planned and has no results for. Those are
 /// incomplete, as are all targets of a run that died before reaching its conclusion.

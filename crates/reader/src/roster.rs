@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_ginkgo::disposition::SpecDisposition;
 use multibeam_ginkgo::labels::label_filter_matches;
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_ginkgo::spec::SpecState;
@@ -93,8 +93,6 @@ pub struct OmittedSpecs {
     /// A sentence for each term of the user's focus or skip that matches no spec.
     pub unmatched_term_warnings: Vec<String>,
 }
-
-// === impl SpecRoster ===
 
 impl SpecRoster {
     /// Adds the next entry of a JSON report.
@@ -215,7 +213,6 @@ impl SpecRoster {
     }
 
     /// Why a test that is listed as skipped did not run.
-    #[must_use]
     pub fn no_result_cause(&self, name: &str) -> NoResultCause<&str> {
         self.no_result_causes
             .get(name)
@@ -223,7 +220,6 @@ impl SpecRoster {
     }
 
     /// The terms (`|`-separated alternatives) of a pattern that match no spec of the suite, selected or not.
-    #[must_use]
     pub fn unmatched_terms<'a>(&self, pattern: &'a str) -> Vec<&'a str> {
         let all_specs = || self.selected.iter().chain(&self.filtered).chain(&self.pending);
         let is_unmatched = |term: &&str| {
@@ -239,8 +235,6 @@ fn first_line(message: &str) -> String {
     truncate_to_bytes(plain.lines().next().unwrap_or_default().trim(), MAX_SKIP_REASON_BYTES)
         .to_owned()
 }
-
-// === impl NoResultCause ===
 
 impl<T> NoResultCause<T> {
     /// Converts the skip message, if there is one.

@@ -3,13 +3,11 @@
 
 use serde::Serialize;
 
-pub use crate::compat::trend_names::*;
 use crate::outcome::Outcome;
 
 /// The thresholds for classifying tests and targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[serde(rename = "Rules")]
 pub struct TrendThresholds {
     /// How many consecutive failures make a failure consistent.
     pub failures: usize,
@@ -107,7 +105,6 @@ impl From<Option<&Outcome>> for TestObservation {
 /// assumed if the test never appears except as failed, and is absent from a later full-size run. Its absence from any
 /// full-size run then counts as a pass. A run is full-size if it has at least 90% as many passed tests as the smallest
 /// run in which the test failed.
-#[must_use]
 pub fn counted_results(runs: &[(TestObservation, usize)]) -> Vec<(usize, CountedResult)> {
     let failed = TestObservation::Result(CountedResult::Failed);
     let only_fails = runs.iter().all(|(observation, _)| {
@@ -133,7 +130,6 @@ pub fn counted_results(runs: &[(TestObservation, usize)]) -> Vec<(usize, Counted
 
 /// Classifies a test from its results, oldest first. `first_recent` is the index of the first result that counts as
 /// recent.
-#[must_use]
 pub fn classify_history(
     history: &[CountedResult],
     first_recent: usize,

@@ -25,7 +25,6 @@ const MAX_FILES: u64 = 1_000_000;
 
 /// Whether a file is an archive that may contain Multibeam runs. Such an archive must be unpacked before its runs can
 /// be read.
-#[must_use]
 pub fn may_have_runs(archive: &Path) -> bool {
     let (mut has_run, mut has_archive) = (false, false);
     let mut inspect = |path: &str, _: &mut dyn Read| {
@@ -38,7 +37,6 @@ pub fn may_have_runs(archive: &Path) -> bool {
 }
 
 /// Whether a file is named like an archive.
-#[must_use]
 pub fn has_archive_extension(name: &str) -> bool {
     ARCHIVE_EXTENSIONS.iter().any(|extension| name.to_lowercase().ends_with(extension))
 }

@@ -5,7 +5,7 @@ use std::io::{self, Cursor, Read, Seek};
 
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use multibeam_files::{read_at_most, read_head};
-use multibeam_model::secrets::internal::RedactionContext;
+use multibeam_model::secrets::RedactionContext;
 use zip::ZipArchive;
 
 use crate::SecretCleaner;

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use multibeam_model::secrets::internal::{RedactionContext, looks_like_timestamp};
 use multibeam_model::secrets::{REDACTED, is_secret};
+use multibeam_model::secrets::{RedactionContext, looks_like_timestamp};
 
 use crate::text::{Edit, apply_edits, string_if_modified};
 use crate::{RedactionError, SecretCleaner, json};

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::io::{self, Read, Seek, Write};
 
 use multibeam_files::read_head;
-use multibeam_model::secrets::internal::RedactionContext;
+use multibeam_model::secrets::RedactionContext;
 
 use crate::archive::ArchiveFormat;
 use crate::{RedactionError, SecretCleaner, json, xml, yaml};

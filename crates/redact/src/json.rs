@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use multibeam_model::secrets::internal::RedactionContext;
+use multibeam_model::secrets::RedactionContext;
 use serde::de::IgnoredAny;
 
 use crate::document::{Document, Scalar};
@@ -101,7 +101,6 @@ impl SecretCleaner<'_> {
     ///
     /// # Errors
     /// If it would not parse afterwards.
-    #[doc(hidden)]
     pub fn redact_json<'j>(&self, json: &'j [u8]) -> Result<Cow<'j, [u8]>, RedactionError> {
         let visit = |document: &mut Document<'_>| {
             if document.has_secrets() {
@@ -116,8 +115,6 @@ impl SecretCleaner<'_> {
 
     /// Redacts one of Multibeam's own JSON files, whose free text is already redacted. The values of `name` and `kind`
     /// stay unchanged, so that the file can still be matched to specs.
-    #[must_use]
-    #[doc(hidden)]
     pub fn redact_multibeam_json<'j>(&self, json: &'j [u8]) -> Cow<'j, [u8]> {
         let mut edits = Vec::new();
         visit_tokens(json, |Token { span, key, .. }| {

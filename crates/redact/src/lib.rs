@@ -9,7 +9,6 @@
 #![doc(hidden)]
 
 mod archive;
-mod compat;
 mod document;
 mod file;
 mod json;
@@ -24,7 +23,6 @@ use std::io;
 use multibeam_model::secrets::Redactor;
 
 pub use self::masks::MaskedValues;
-pub use crate::compat::root_names::*;
 
 /// Redacts a [`Redactor`]'s secrets from reports and files.
 #[derive(Clone, Copy, Debug)]
@@ -53,7 +51,6 @@ pub enum RedactionError {
 
 impl<'a> SecretCleaner<'a> {
     /// Creates a cleaner that replaces each secret with `[redacted]`.
-    #[must_use]
     pub fn new(redactor: &'a Redactor) -> Self {
         Self { redactor, overwrites: false, nesting: 0 }
     }
@@ -65,8 +62,6 @@ impl<'a> SecretCleaner<'a> {
     }
 
     /// Whether there is no secret to look for.
-    #[must_use]
-    #[doc(hidden)]
     pub fn has_no_secrets(&self) -> bool {
         self.redactor.secrets().is_empty()
     }

@@ -1,7 +1,7 @@
 //! Collects the values that a suite asks a CI runner to hide, by printing commands such as GitHub's `::add-mask::`.
 
 use memchr::memmem;
-use multibeam_text::internal::masked_values;
+use multibeam_text::masked_values;
 
 use crate::json::{Token, unquote, visit_tokens};
 
@@ -61,7 +61,6 @@ impl MaskedValues {
     }
 
     /// The values.
-    #[must_use]
     pub fn values(&self) -> &[String] {
         &self.0
     }

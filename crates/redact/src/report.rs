@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use multibeam_model::secrets::REDACTED;
-use multibeam_model::secrets::internal::RedactionContext;
+use multibeam_model::secrets::RedactionContext;
 
 use crate::SecretCleaner;
 use crate::json::{Token, quote, unquote, visit_tokens};
@@ -29,8 +29,6 @@ const FREE_TEXT: [&str; 9] = [
 
 impl SecretCleaner<'_> {
     /// Redacts the report of a spec, or that of a suite with its specs.
-    #[must_use]
-    #[doc(hidden)]
     pub fn redact_ginkgo_report<'j>(&self, json: &'j [u8]) -> Cow<'j, [u8]> {
         if self.has_no_secrets() {
             return json.into();

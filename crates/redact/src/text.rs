@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 use std::ops::Range;
 
 use multibeam_model::secrets::REDACTED;
-use multibeam_model::secrets::internal::RedactionContext;
+use multibeam_model::secrets::RedactionContext;
 
 use crate::SecretCleaner;
 
@@ -39,8 +39,6 @@ pub(crate) fn apply_edits(text: &[u8], mut edits: Vec<Edit>) -> Cow<'_, [u8]> {
 impl SecretCleaner<'_> {
     /// Redacts a file's name or path. A secret that is also an ordinary word is kept, because the match may be a
     /// coincidence.
-    #[must_use]
-    #[doc(hidden)]
     pub fn redact_file_name(&self, name: &str) -> String {
         self.redact_str(name, RedactionContext::Name).unwrap_or_else(|| name.to_owned())
     }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use multibeam_model::secrets::internal::RedactionContext;
+use multibeam_model::secrets::RedactionContext;
 use quick_xml::Reader;
 use quick_xml::events::Event;
 

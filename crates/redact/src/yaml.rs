@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use multibeam_model::secrets::internal::RedactionContext;
+use multibeam_model::secrets::RedactionContext;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
 use crate::document::{Document, Scalar, classify_value};

@@ -4,7 +4,6 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_compare::input::Outcome;
 use multibeam_compare::message::mask_variable_parts;
 use multibeam_evidence::cause::{
     FailureObservations, ProvenCause, ReportedFailure, explain_failure,
@@ -12,11 +11,10 @@ use multibeam_evidence::cause::{
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_model::Timestamp;
 use multibeam_model::spec_text::collapse_white_space;
+use multibeam_reader::outcomes::Outcome;
 use multibeam_reader::outcomes::lost_specs;
 use multibeam_results::TargetJson;
 
-pub use crate::compat::Signed;
-pub use crate::compat::causes_names::*;
 use crate::evidence::FailureEvidence;
 use crate::input::Run;
 use crate::reading::Failure;
@@ -74,11 +72,8 @@ pub struct CauseMember<'a> {
     pub failures: Vec<(usize, &'a Failure)>,
 }
 
-// === impl Cause ===
-
 impl Cause<'_> {
     /// The first failure with this cause.
-    #[must_use]
     pub fn first(&self) -> &Failure {
         self.members[0].failures[0].1
     }
@@ -89,8 +84,6 @@ struct LostOrTimedOutSpecs {
     lost: BTreeSet<String>,
     over_time: BTreeSet<String>,
 }
-
-// === impl LostOrTimedOutSpecs ===
 
 impl LostOrTimedOutSpecs {
     fn from_target(target: &TargetJson) -> Self {
@@ -113,7 +106,6 @@ impl LostOrTimedOutSpecs {
 }
 
 /// Identifies the known cause of a failure. Cluster evidence takes precedence over the spec's output.
-#[must_use]
 pub fn known_cause(
     failure: &Failure,
     evidence: Option<FailureEvidence<'_>>,
@@ -142,7 +134,6 @@ fn find_proven_cause(
 }
 
 /// Groups all failures of a run by cause. Sorted by [`FailureCategory`], then known causes first, then by descending frequency.
-#[must_use]
 pub fn group_failures_by_cause(run: &Run) -> Vec<Cause<'_>> {
     // The kind, whether the cause is known, and the cause's key or else the normalized message.
     type Key = (FailureCategory, bool, String);

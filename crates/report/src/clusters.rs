@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_model::compat::Round;
+use multibeam_model::round::Round;
 use multibeam_model::run::RunMode;
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_results::run_json::{LostAttemptJson, SessionJson};
@@ -76,7 +76,6 @@ pub(crate) fn cluster_of<'a>(target: &'a TargetJson, execution: &SpecExecution) 
 
 impl ClusterBreakdown {
     /// Returns a breakdown for each target of a run, or nothing if no target has several clusters.
-    #[must_use]
     pub fn for_run<'a>(
         run: &RunJson,
         executions: impl IntoIterator<Item = &'a [SpecExecution]>,
@@ -115,7 +114,6 @@ impl ClusterBreakdown {
     }
 
     /// Whether the target has several clusters.
-    #[must_use]
     pub fn has_several_clusters(&self) -> bool {
         self.clusters.len() > 1
     }
@@ -154,7 +152,6 @@ impl ClusterBreakdown {
     }
 
     /// The clusters on which a spec or suite node failed.
-    #[must_use]
     pub fn failing_clusters(&self, name: &str) -> Vec<&str> {
         let name = collapse_white_space(name);
         let failing = self.clusters.iter().filter(|row| row.failures.contains(&name));
@@ -162,7 +159,6 @@ impl ClusterBreakdown {
     }
 
     /// A sentence for each cluster that has far more than its share of the failures.
-    #[must_use]
     pub fn describe_concentrated_failures(&self) -> Vec<String> {
         let describe_if_concentrated = |row: &ClusterRow| {
             let others = || self.clusters.iter().filter(|other| other.name != row.name);

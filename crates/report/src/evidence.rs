@@ -1,17 +1,15 @@
 //! Indexes the cluster diagnostics (evidence) that workers collected for a target, and matches them to failures.
 
+use multibeam_evidence::UnmetNeed;
 use std::collections::BTreeMap;
 
 use multibeam_evidence::NANOS_PER_SECOND;
 use multibeam_evidence::cause::FailureObservations;
-use multibeam_evidence::record::{
-    Evidence, EvidenceFile, FailedSpecEvidence, Incident, RequirementEvidence,
-};
+use multibeam_evidence::record::{Evidence, FailedSpecEvidence, Incident};
 use multibeam_model::attachment::OmittedFiles;
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_text::{count, format_byte_size};
 
-pub use crate::compat::evidence_names::*;
 use crate::reading::Failure;
 
 /// All evidence that workers collected from a target's clusters.
@@ -21,9 +19,6 @@ pub struct TargetEvidence {
     clusters: BTreeMap<String, Evidence>,
     /// Per-spec evidence, by the spec's text with whitespace collapsed.
     specs: BTreeMap<String, Vec<FailedSpecRecord>>,
-    /// For each cluster name: the results of its requirement checks, and the latest faults that were suspected but not
-    /// proven.
-    requirements: BTreeMap<String, RequirementEvidence>,
     /// The evidence files that were lost because only a coordinator had a copy.
     pub(crate) lost_files: Option<OmittedFiles>,
 }
@@ -34,7 +29,7 @@ struct FailedSpecRecord {
     directory: String,
     cluster: String,
     spec: FailedSpecEvidence,
-    requirements: RequirementEvidence,
+    unmet: Vec<UnmetNeed>,
 }
 
 /// The evidence of one failure.
@@ -49,8 +44,6 @@ pub struct FailureEvidence<'a> {
 }
 
 /// Describes which evidence files were lost, and why.
-#[doc(hidden)]
-#[must_use]
 pub fn describe_lost_files(lost: &OmittedFiles) -> String {
     format!(
         "the ledger did not keep {} of workers ({}), and the coordinator that did has no copy any \
@@ -63,51 +56,32 @@ pub fn describe_lost_files(lost: &OmittedFiles) -> String {
 
 impl TargetEvidence {
     /// Records which evidence files were lost.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_lost_files(self, lost_files: Option<OmittedFiles>) -> Self {
         Self { lost_files, ..self }
     }
 
     /// Adds the evidence file from `directory`, which is relative to the target's directory.
-    pub fn add(&mut self, directory: &str, evidence: Evidence) {
-        self.add_evidence_file(
-            directory,
-            EvidenceFile { evidence, requirements: RequirementEvidence::default() },
-        );
-    }
-
-    /// Adds the evidence file from `directory`. Unlike [`Self::add`], this includes the results of the cluster's
-    /// requirement checks.
-    #[doc(hidden)]
-    pub fn add_evidence_file(
-        &mut self,
-        directory: &str,
-        EvidenceFile { evidence, mut requirements }: EvidenceFile,
-    ) {
-        let cluster_name = &evidence.cluster;
-        let RequirementEvidence { requirement_checks, suspected_faults, .. } =
-            self.requirements.entry(cluster_name.clone()).or_default();
-        for check in requirements.requirement_checks.drain(..) {
-            if !requirement_checks.contains(&check) {
-                requirement_checks.push(check);
+    pub fn add(&mut self, directory: &str, mut evidence: Evidence) {
+        let empty = || Evidence { cluster: evidence.cluster.clone(), ..Evidence::default() };
+        let cluster = self.clusters.entry(evidence.cluster.clone()).or_insert_with(empty);
+        cluster.merge(&evidence);
+        for check in evidence.requirement_checks.drain(..) {
+            if !cluster.requirement_checks.contains(&check) {
+                cluster.requirement_checks.push(check);
             }
         }
-        requirement_checks.sort_by_key(|check| check.at);
-        *suspected_faults = suspected_faults
-            .take()
-            .into_iter()
-            .chain(requirements.suspected_faults.take())
-            .max_by_key(|candidate| candidate.updated_at);
-        let empty = || Evidence { cluster: cluster_name.clone(), ..Evidence::default() };
-        self.clusters.entry(cluster_name.clone()).or_insert_with(empty).merge(&evidence);
+        cluster.requirement_checks.sort_by_key(|check| check.at);
+        let suspicions =
+            cluster.suspected_faults.take().into_iter().chain(evidence.suspected_faults);
+        cluster.suspected_faults = suspicions.max_by_key(|candidate| candidate.updated_at);
         if let Some(spec) = evidence.spec {
             self.specs.entry(collapse_white_space(&spec.name)).or_default().push(
                 FailedSpecRecord {
                     directory: directory.to_owned(),
                     cluster: evidence.cluster,
                     spec,
-                    requirements,
+                    unmet: evidence.unmet,
                 },
             );
         }
@@ -115,8 +89,6 @@ impl TargetEvidence {
 
     /// Returns the evidence of a failure. Matches by time as well as by name, because an earlier execution of the same
     /// spec may have left evidence too.
-    #[must_use]
-    #[doc(hidden)]
     pub fn for_failure(&self, failure: &Failure) -> Option<FailureEvidence<'_>> {
         let FailedSpecRecord { directory, cluster, spec, .. } = self.find(failure)?;
         Some(FailureEvidence { folder: directory, spec, cluster: self.clusters.get(cluster)? })
@@ -124,16 +96,14 @@ impl TargetEvidence {
 
     /// All observations from which the cause of a failure is diagnosed.
     pub(crate) fn observations(&self, failure: &Failure) -> Option<FailureObservations<'_>> {
-        let FailedSpecRecord { cluster, spec, requirements, .. } = self.find(failure)?;
-        let RequirementEvidence { requirement_checks, suspected_faults, .. } =
-            self.requirements.get(cluster)?;
-        let (suspected_faults, cluster) = (suspected_faults.as_ref(), self.clusters.get(cluster)?);
+        let FailedSpecRecord { cluster, spec, unmet, .. } = self.find(failure)?;
+        let cluster = self.clusters.get(cluster)?;
         Some(FailureObservations {
             spec,
             cluster,
-            unmet: &requirements.unmet,
-            requirement_checks,
-            suspected_faults,
+            unmet,
+            requirement_checks: &cluster.requirement_checks,
+            suspected_faults: cluster.suspected_faults.as_ref(),
         })
     }
 

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use multibeam_compare::gaps::skipped_by_reason;
-use multibeam_compare::input::{Outcome, Target as Outcomes};
 use multibeam_evidence::message::condense_object_dumps;
 use multibeam_ginkgo::render::MemorySource;
 use multibeam_ginkgo::report::{GoTime, ReportError, SpecSummary};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{SpecState, Timestamp};
+use multibeam_reader::outcomes::{Outcome, Target as Outcomes};
 use multibeam_reader::roster::OmittedSpecs;
 use multibeam_reader::{
     ReadError, ReportedRunStatus, TargetRun, TargetRunStatus, Test, Warning, read_with_observer,
@@ -19,7 +19,6 @@ use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
 use serde_json::value::RawValue;
 
-pub use crate::compat::foreign_names::*;
 use crate::input::{Run, Target};
 use crate::junit::add_failure_details;
 use crate::reading::{Failure, ReportCollector, ReportedResults, read_memory};
@@ -34,9 +33,6 @@ pub struct ForeignResults {
     pub directories: Vec<Vec<String>>,
     /// Warnings about input that was ignored or not understood.
     pub warnings: Vec<Warning>,
-    /// For each target, the specs that skipped themselves.
-    #[doc(hidden)]
-    pub omissions: Vec<OmittedSpecs>,
 }
 
 /// Reads the results of another tool at the time `now`.
@@ -52,7 +48,7 @@ pub fn read(path: &Path, now: Timestamp) -> Result<ForeignResults, ReadError> {
     let (mut reports, mut directories, mut statuses_and_versions) =
         (Vec::new(), Vec::new(), Vec::new());
     let skipped = results.targets.iter().map(|target| skipped_by_reason(&target.roster));
-    let omissions = skipped
+    let omissions: Vec<_> = skipped
         .map(|skipped| OmittedSpecs { skipped, unmatched_term_warnings: Vec::new() })
         .collect();
     for mut target in results.targets {
@@ -71,16 +67,19 @@ pub fn read(path: &Path, now: Timestamp) -> Result<ForeignResults, ReadError> {
     let statuses = statuses_and_versions.iter().map(|(status, _)| status.clone());
     let summary =
         run_json_with_statuses(&path.to_string_lossy(), results.started, &reports, statuses);
-    let targets = reports.into_iter().zip(statuses_and_versions);
-    let targets =
-        targets.map(|(reported, (_, version))| Target { reported, version, ..Target::default() });
+    let targets = reports.into_iter().zip(statuses_and_versions).zip(omissions);
+    let targets = targets.map(|((reported, (_, version)), omissions)| Target {
+        reported,
+        version,
+        omissions,
+        ..Target::default()
+    });
     let (timeline, earlier) = (Timeline::default(), Vec::new());
     let run = Run { summary, timeline, targets: targets.collect(), earlier, commands: None };
-    Ok(ForeignResults { run, directories, warnings: results.warnings, omissions })
+    Ok(ForeignResults { run, directories, warnings: results.warnings })
 }
 
 /// Builds the input of the HTML report from one in-memory Ginkgo report.
-#[doc(hidden)]
 pub fn run_from_memory_report(report: &MemorySource) -> Result<Run, ReportError> {
     let reported = read_memory(report)?;
     let summary = synthesize_run_json("", 0, std::slice::from_ref(&reported));
@@ -127,7 +126,6 @@ pub fn add_tests(reported: &mut ReportedResults, tests: Vec<Test>) {
 }
 
 /// Builds a target's results from outcomes alone: names, states, and messages.
-#[must_use]
 pub fn results_from_outcomes(outcomes: Outcomes) -> ReportedResults {
     let failures =
         outcomes.specs.iter().filter_map(|(name, outcome)| failure_from_outcome(name, outcome));
@@ -142,7 +140,6 @@ fn failure_from_outcome(name: &str, outcome: &Outcome) -> Option<Failure> {
 }
 
 /// Synthesizes a `run.json` for another tool's run. Its targets are named after the results.
-#[must_use]
 pub fn synthesize_run_json(name: &str, started: i64, targets: &[ReportedResults]) -> RunJson {
     let final_status = |target: &ReportedResults| {
         target.outcomes.final_status(ReportedRunStatus::of_suites(

@@ -1,16 +1,16 @@
 //! The input data of a run's HTML report.
 
+use multibeam_reader::roster::OmittedSpecs;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use multibeam_compare::input::{Run as Outcomes, Target as TargetOutcomes};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
+use multibeam_reader::outcomes::{Run as Outcomes, Target as TargetOutcomes};
 use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
 use multibeam_results::RunJson;
 
 use crate::clusters::ClusterBreakdown;
-pub use crate::compat::input_names::*;
 use crate::evidence::TargetEvidence;
 use crate::reading::ReportedResults;
 
@@ -42,6 +42,8 @@ pub struct Target {
     pub version: Option<String>,
     /// The tag of that version in Kubernetes' repository.
     pub tag: Option<String>,
+    /// The specs that did not run.
+    pub omissions: OmittedSpecs,
 }
 
 /// Commands that users can paste into a shell. Each is a prefix, to which a spec's name is appended.
@@ -79,6 +81,8 @@ pub struct Certificate {
     pub problems: Vec<Problem>,
     /// The list of conformance tests, by spec text with whitespace collapsed.
     pub listed: BTreeMap<String, ConformanceListEntry>,
+    /// Which list of required tests was used, and where it is from; empty if there is none.
+    pub test_list: String,
 }
 
 /// An entry in the list of conformance tests.
@@ -131,8 +135,6 @@ impl Run {
     }
 
     /// The results by cluster; empty unless a target has several clusters.
-    #[doc(hidden)]
-    #[must_use]
     pub fn cluster_breakdowns(&self) -> Vec<ClusterBreakdown> {
         ClusterBreakdown::for_run(
             &self.summary,
@@ -141,7 +143,6 @@ impl Run {
     }
 
     /// The outcomes of the run's specs, for comparisons.
-    #[must_use]
     pub fn outcomes(&self) -> Outcomes {
         let outcomes = self.targets.iter().map(|target| target.reported.outcomes.clone());
         Outcomes::of(&self.summary, outcomes.collect::<Vec<TargetOutcomes>>())

@@ -5,7 +5,6 @@ use std::sync::LazyLock;
 pub use multibeam_reader::formats::message::message;
 use regex::Regex;
 
-pub use crate::compat::junit_names::*;
 use crate::log::{MAX_LOG, append_lines, parse_printed_events};
 use crate::reading::Failure;
 

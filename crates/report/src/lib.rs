@@ -7,19 +7,17 @@
 //! the same bytes. Suite output is always escaped.
 
 pub mod causes;
-#[doc(hidden)]
 pub mod clusters;
-mod compat;
 pub mod evidence;
 pub mod foreign;
 pub mod input;
 pub mod junit;
 pub mod log;
 pub mod moments;
-#[doc(hidden)]
 pub mod omissions;
 pub mod page;
 pub mod reading;
 pub mod signs;
 pub mod source;
+mod stored;
 pub mod timeline;

@@ -11,10 +11,6 @@ use regex::Regex;
 /// How many bytes of a log are kept before and after the failure.
 pub const MAX_LOG: usize = 32 << 10;
 
-/// The earlier name of [`MAX_LOG`].
-#[deprecated(note = "use `MAX_LOG`")]
-pub const MOST_LOG: usize = MAX_LOG;
-
 /// Longer lines are truncated. They are dumps of whole objects.
 const MAX_LINE_BYTES: usize = 1 << 10;
 
@@ -240,13 +236,11 @@ impl Log {
     }
 
     /// Whether the spec has printed nothing.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.before.is_empty() && self.after.is_empty()
     }
 
     /// How many bytes the log has in memory.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.before.len() + self.after.len()
     }

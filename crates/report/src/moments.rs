@@ -1,6 +1,5 @@
 //! Detects outages: periods in which nearly every spec failed on an otherwise healthy cluster.
 
-pub use crate::compat::moments_names::*;
 use crate::reading::{ExecutionOutcome, SpecExecution};
 
 /// The fewest failed specs that count as an outage.
@@ -26,7 +25,6 @@ pub struct SuspectedOutage {
 }
 
 /// Finds the outages of a cluster, given everything that ran on it.
-#[must_use]
 pub fn find_outages<'a>(ran: impl IntoIterator<Item = &'a SpecExecution>) -> Vec<SuspectedOutage> {
     let mut specs: Vec<(i64, bool)> = ran
         .into_iter()

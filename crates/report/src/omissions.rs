@@ -7,7 +7,6 @@ use multibeam_results::{RunJson, TargetJson};
 
 /// The specs of a target that skipped themselves, and the terms of the user's filters that match no spec. `roster`
 /// lists the suite's selected and filtered specs.
-#[must_use]
 pub fn find_omissions(run: &RunJson, target: &TargetJson, roster: &SpecRoster) -> OmittedSpecs {
     // Modes and reruns generate their own patterns, which the user did not write.
     let has_user_filters = run.mode.is_none() && run.rerun_of.is_none();

@@ -19,20 +19,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
 use multibeam_pages::{Markup, Page, State, badge, escape_unprintable, html, short_duration};
-use multibeam_reader::roster::OmittedSpecs;
 use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
 use multibeam_results::Conclusion;
 use multibeam_results::plugins::PluginJson;
 use multibeam_results::summary::{RunState, Summary, resumed_suffix};
 use multibeam_results::triage::Triage;
-use multibeam_text::internal::to_sentence;
 use multibeam_text::shorten;
+use multibeam_text::to_sentence;
 
 use crate::causes::{Cause, FailureCategory, group_failures_by_cause};
-use crate::clusters::{ClusterBreakdown, FurtherFailure};
-use crate::compat;
-pub use crate::compat::{page, page_with_plugins};
+use crate::clusters::ClusterBreakdown;
 use crate::input::Run;
+use crate::stored;
 use formatting::{count, format_date_time, join_with_and, render_message};
 
 /// CSS specific to this report.
@@ -48,42 +46,20 @@ const MAX_NAMED_CLUSTERS: usize = 6;
 /// The link to each failure's details, by spec name.
 type FailureLinks<'a> = BTreeMap<&'a str, String>;
 
-/// Per-target data that supplements [`Run::targets`], in the same order.
-#[doc(hidden)]
-#[derive(Debug, Default)]
-pub struct TargetDetails {
-    /// The specs that did not run.
-    pub omissions: Vec<OmittedSpecs>,
-    /// A description of the list of required conformance tests that was used, including its source; empty if there is
-    /// none.
-    pub required_test_lists: Vec<String>,
-    /// The failures in other attempts than those whose reports are shown.
-    pub further_failures: Vec<Vec<FurtherFailure>>,
-}
-
 /// Renders the HTML report from test reports alone, without the live status or triage data of a run directory.
-#[doc(hidden)]
-#[must_use]
-pub fn render_standalone(
-    run: &Run,
-    plugins: &[Vec<PluginJson>],
-    details: &TargetDetails,
-) -> String {
+pub fn render_standalone(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
     let run = &*run.with_corrected_verdicts();
     let (run_json, status) = (&run.summary, RunStatus::default());
     let summary = Summary::from_run_json(run_json, RunState::from_run_json(run_json), &status)
         .with_conclusion(Some(Conclusion::new(run_json, Triage::default())));
-    render_report(run, plugins, &summary, details, &run.cluster_breakdowns())
+    render_report(run, plugins, &summary, &run.cluster_breakdowns())
 }
 
 /// Renders the HTML report of a run. `plugins` holds each target's plugin results.
-#[doc(hidden)]
-#[must_use]
 pub fn render_report(
     run: &Run,
     plugins: &[Vec<PluginJson>],
     summary: &Summary<'_>,
-    details: &TargetDetails,
     by_cluster: &[ClusterBreakdown],
 ) -> String {
     let causes = group_failures_by_cause(run);
@@ -95,13 +71,13 @@ pub fn render_report(
     let (name, losses, empty) = (&display_name(run), losses::section(run, summary), html! {});
     let (certificate_line, certificate_section, certificate_footnote) =
         if certificate::is_certification_run(run) {
-            (empty.clone(), certificate::section(run, &details.required_test_lists, &links), empty)
+            (empty.clone(), certificate::section(run, &links), empty)
         } else {
             (certificate::short_answer(run), empty, certificate::short_section(run, &links))
         };
     let times = times::section(run, &links);
     let triage = summary.conclusion.as_ref().map(triage::section).unwrap_or_default();
-    let omissions = omissions::section(run, &details.omissions);
+    let omissions = omissions::section(run);
     let other_bytes =
         [&certificate_section, &triage, &certificate_footnote, &losses, &omissions, &times]
             .iter()
@@ -217,7 +193,7 @@ fn introduction(run: &Run, summary: &Summary<'_>) -> Markup {
                 p { strong { (escape_unprintable(&target.name)) ": " } (escape_unprintable(&reason.to_string())) ", so a gate is inconclusive." }
             }
         }
-        @if let Some(by) = &run_json.cancelled_by { p { (escape_unprintable(&compat::describe_cancellation(by))) } }
+        @if let Some(by) = &run_json.cancelled_by { p { (escape_unprintable(&stored::describe_cancellation(by))) } }
         @if let Some(other) = &run_json.rerun_of { p { "Repeats the failures of run " (escape_unprintable(other)) "." } }
         p.muted {
             "Run " (escape_unprintable(&run_json.run))

@@ -2,9 +2,7 @@
 
 use std::io::Read;
 
-use multibeam_compare::input::Target;
 use multibeam_compare::message::{mask_variable_parts, without_colours};
-use multibeam_compare::report::{add, finish_target, spec_name};
 use multibeam_evidence::message::condense_object_dumps;
 use multibeam_ginkgo::render::{MemorySource, ReportSource as _};
 use multibeam_ginkgo::report::amend::further_failure_offsets;
@@ -12,11 +10,12 @@ use multibeam_ginkgo::report::{
     Location, ReportError, SpecReport, SpecSummary, SuiteHeader, read_raw_reports,
 };
 use multibeam_ginkgo::spec::SpecState;
+use multibeam_reader::formats::ginkgo::{add, finish_target, spec_name};
+use multibeam_reader::outcomes::Target;
 use multibeam_reader::roster::SpecRoster;
 use serde_json::value::RawValue;
 
 use crate::clusters::FurtherFailure;
-pub use crate::compat::reading_names::*;
 use crate::log::{Event, Log, Step, parse_printed_events, spec_log, spec_steps, unix_nanos};
 use crate::page::formatting::format_duration;
 
@@ -39,6 +38,10 @@ pub struct ReportedResults {
     pub suite: Option<SuiteHeader>,
     /// The settings of the suites after the first one.
     pub more_suites: Vec<SuiteHeader>,
+    /// All the suite's specs, including those that did not run.
+    pub roster: SpecRoster,
+    /// The failures in other attempts than those whose reports the file has.
+    pub further_failures: Vec<FurtherFailure>,
 }
 
 /// A spec or suite node that ran.
@@ -113,8 +116,6 @@ impl Failure {
     }
 
     /// The step at which the spec failed and the time spent in it, such as `5m00s at the step "waiting for the pod"`.
-    #[doc(hidden)]
-    #[must_use]
     pub fn describe_failed_step(&self) -> Option<String> {
         let step = &self.steps[self.failed_step()?];
         Some(format!(
@@ -145,28 +146,7 @@ pub(crate) fn read_memory(report: &MemorySource) -> Result<ReportedResults, Repo
 ///
 /// # Errors
 /// If the input cannot be read, or is not a report.
-pub fn read(report: impl Read) -> Result<ReportedResults, ReportError> {
-    Ok(read_with_extras(report)?.0)
-}
-
-/// What a report says beyond its [`ReportedResults`].
-#[doc(hidden)]
-#[derive(Debug, Default)]
-pub struct ReportExtras {
-    /// All the suite's specs, including those that did not run.
-    pub roster: SpecRoster,
-    /// The failures in other attempts than those whose reports the file has.
-    pub further_failures: Vec<FurtherFailure>,
-}
-
-/// Like [`read`], but also returns the [`ReportExtras`].
-///
-/// # Errors
-/// As [`read`].
-#[doc(hidden)]
-pub fn read_with_extras(
-    mut report: impl Read,
-) -> Result<(ReportedResults, ReportExtras), ReportError> {
+pub fn read(mut report: impl Read) -> Result<ReportedResults, ReportError> {
     let (mut collector, mut roster) = (ReportCollector::default(), SpecRoster::default());
     let suites =
         read_raw_reports(&mut report, &mut |raw| match SpecSummary::parse(raw.get().as_bytes()) {
@@ -177,21 +157,19 @@ pub fn read_with_extras(
             }
             Err(error) => collector.record_error(error),
         })?;
-    let further_failures = std::mem::take(&mut collector.further_failures);
     let mut reported = collector.finish()?;
     finish_target(&mut reported.outcomes);
     roster.add_suites(&suites);
     let mut suites = suites.into_iter();
     reported.suite = suites.next();
     reported.more_suites = suites.collect();
-    Ok((reported, ReportExtras { roster, further_failures }))
+    Ok(ReportedResults { roster, ..reported })
 }
 
 /// Accumulates results while a report is streamed.
 #[derive(Default)]
 pub(crate) struct ReportCollector {
     reported: ReportedResults,
-    further_failures: Vec<FurtherFailure>,
     position: usize,
     /// The total size of the retained logs.
     log_bytes: usize,
@@ -208,7 +186,7 @@ impl ReportCollector {
             match SpecReport::parse(raw.get().as_bytes()) {
                 Ok(report) => {
                     let (name, position) = (spec_name(summary), self.position);
-                    self.further_failures.extend(further_failure_offsets(&report).map(
+                    self.reported.further_failures.extend(further_failure_offsets(&report).map(
                         |session_offset| FurtherFailure {
                             name: name.clone(),
                             position,
@@ -304,7 +282,7 @@ fn format_location(location: &Location) -> String {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_compare::input::Outcome;
+    use multibeam_reader::outcomes::Outcome;
 
     use super::*;
 

@@ -3,18 +3,15 @@
 pub use multibeam_evidence::signs::FailureSignature;
 use multibeam_evidence::signs::{PrintedEvent, find_signature};
 
-pub use crate::compat::signs_names::*;
 use crate::log::Event;
 use crate::reading::Failure;
 
 /// The signature that a failure matches. The message takes precedence over the events.
-#[must_use]
 pub fn sign(failure: &Failure) -> Option<&'static FailureSignature> {
     find_signature(&failure.name, &failure.message, &printed_events(failure))
 }
 
 /// The signature that a failure's message matches, ignoring events.
-#[must_use]
 pub fn in_message(failure: &Failure) -> Option<&'static FailureSignature> {
     find_signature(&failure.name, &failure.message, &[])
 }

@@ -1,12 +1,9 @@
 //! Builds GitHub links to lines of Kubernetes' source, at the tag that the suite was built from.
 
-pub use crate::compat::source_names::*;
-
 const SOURCE_BASE_URL: &str = "https://github.com/kubernetes/kubernetes/blob";
 
 /// The URL of a location such as `k8s.io/kubernetes/test/e2e/network/dns.go:52`; `None` if it is not in Kubernetes'
 /// repository.
-#[must_use]
 pub fn github_url(location: &str, tag: &str) -> Option<String> {
     let (file, line) = location.rsplit_once(':')?;
     let is_path_char = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);

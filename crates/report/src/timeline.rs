@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use multibeam_results::TargetJson;
 use multibeam_results::run_json::LostAttemptJson;
 
-pub use crate::compat::timeline_names::*;
 use crate::reading::SpecExecution;
 
 /// The timeline of one session: a Ginkgo run on one cluster.
@@ -58,7 +57,6 @@ pub struct PhaseDurations<'a> {
 }
 
 /// The sessions of a target, sorted by cluster and start time.
-#[must_use]
 pub fn session_timelines<'a>(
     target: &'a TargetJson,
     ran: &'a [SpecExecution],
@@ -100,7 +98,6 @@ pub fn session_timelines<'a>(
 /// Each path is traced backward from a target's last session. A session's predecessor is the latest one that ended
 /// before it started, on the same cluster or for the same target. Such a session either freed the cluster or handed
 /// over work.
-#[must_use]
 pub fn critical_sessions(sessions: &[(&str, &SessionTimeline<'_>)]) -> BTreeSet<usize> {
     let latest_matching = |predicate: &dyn Fn(usize) -> bool| {
         (0..sessions.len())

@@ -27,7 +27,6 @@ impl<W: Write> Archive<W> {
     ///
     /// # Errors
     /// When the output cannot be written.
-    #[doc(hidden)]
     pub fn add_json(
         &mut self,
         path: &str,
@@ -43,7 +42,6 @@ impl<W: Write> Archive<W> {
     ///
     /// # Errors
     /// When the file cannot be read or does not have the expected length, or the output cannot be written.
-    #[doc(hidden)]
     pub fn add_file(&mut self, path: &str, input: ArchiveInput<'_>) -> Result<(), ExportError> {
         let mut bytes_read = 0;
         let content = CountingReader {

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-pub use crate::compat::build_names::*;
 use crate::export::testgrid::RESERVED_KEYS;
 
 /// The keys that can hold the tested version, in order of preference.

@@ -11,9 +11,9 @@ use multibeam_model::spec_text::collapse_white_space;
 use multibeam_text::count;
 use serde::Serialize;
 
-use crate::compat;
 use crate::problem::{Problem, ProblemKind};
 use crate::run_json::{RunJson, TargetJson};
+use crate::triage::KnownFailureComparison;
 use crate::triage::{
     KnownFailureSpec, MAX_FAILURE_REASONS, PassFailTally, Triage, TriageRow, TriageSection,
     UncheckedSkips,
@@ -41,8 +41,6 @@ pub struct Conclusion {
 
 impl Conclusion {
     /// Computes the conclusion from a run's stored summary (`run.json`) and triage.
-    #[doc(hidden)]
-    #[must_use]
     pub fn new(run: &RunJson, mut triage: Triage) -> Self {
         let verdict = run.verdict.unwrap_or(Verdict::Incomplete);
         if verdict > Verdict::Failed {
@@ -84,36 +82,31 @@ impl Conclusion {
             triage,
             has_several_targets: targets.len() > 1,
         };
-        conclusion.triage.known_failures = compat::known_failures_with_summary(&conclusion);
+        conclusion.triage.known_failures = known_failures_with_summary(&conclusion);
         conclusion
     }
 
     /// Whether the job passes.
-    #[must_use]
     pub fn has_passed(&self) -> bool {
         self.passed
     }
 
     /// The exit status of `multibeam run`.
-    #[must_use]
     pub fn exit_status(&self) -> u8 {
         self.exit_status
     }
 
     /// Whether everything has run, regardless of failures.
-    #[must_use]
     pub fn is_complete(&self) -> bool {
         self.exit_status <= Verdict::Failed.exit_status()
     }
 
     /// Whether the job passes although specs have failed.
-    #[must_use]
     pub fn has_only_known_failures(&self) -> bool {
         self.passed && self.verdict == Verdict::Failed
     }
 
     /// Human-readable reasons why the job does not pass.
-    #[must_use]
     pub fn reasons(&self) -> Vec<String> {
         let (failures, others): (Vec<_>, Vec<_>) =
             self.triage.problems.iter().partition(|problem| problem.kind == ProblemKind::Failure);
@@ -132,15 +125,11 @@ impl Conclusion {
     }
 
     /// All problems, and the findings about retries, repeated rounds, and known failures.
-    #[doc(hidden)]
-    #[must_use]
     pub fn triage(&self) -> &Triage {
         &self.triage
     }
 
     /// The findings beyond the verdict, as sections for display.
-    #[doc(hidden)]
-    #[must_use]
     pub fn display_sections<'a>(&'a self) -> Vec<TriageSection<'a>> {
         let subject = |spec: &str, target: &str| {
             if self.has_several_targets && !target.is_empty() {
@@ -264,4 +253,14 @@ fn target_problems(run: &RunJson, target: &TargetJson, triage: &Triage) -> Vec<P
             .map(|spec| problem(ProblemKind::Failure).with_subject(spec)),
     );
     problems
+}
+
+/// The conclusion's comparison with the known failures, with `only_known_failures` and `job_failure_reasons` filled in.
+/// Both are derived values that scripts read.
+fn known_failures_with_summary(conclusion: &Conclusion) -> Option<KnownFailureComparison> {
+    conclusion.triage().known_failures.clone().map(|comparison| KnownFailureComparison {
+        only_known_failures: conclusion.has_only_known_failures(),
+        job_failure_reasons: conclusion.reasons(),
+        ..comparison
+    })
 }

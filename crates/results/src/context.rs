@@ -50,13 +50,11 @@ pub struct SkipWithReason {
 
 impl TargetContext {
     /// The context of a target with these skips, before any cluster is added.
-    #[must_use]
     pub fn new(skips: Vec<SkipWithReason>) -> Self {
         Self { format: CONTEXT_JSON_FORMAT, skips, ..Self::default() }
     }
 
     /// Whether there is nothing to record.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.cluster_facts.is_empty() && self.skips.is_empty() && !self.has_official_suite
     }

@@ -54,7 +54,6 @@ pub struct ExpectedResults {
 impl ExpectedResults {
     /// Whether another run was meant to have the same specs in the same targets. Filters are compared only if both
     /// files have a `filters_digest`, which Multibeam 0.6 did not write.
-    #[must_use]
     pub fn has_same_selection(&self, other: &Self) -> bool {
         let digests = self.filters_digest.as_ref().zip(other.filters_digest.as_ref());
         (self.scope == MatrixScope::Merged) == (other.scope == MatrixScope::Merged)
@@ -64,7 +63,6 @@ impl ExpectedResults {
 
     /// Whether another run may be of the same job: it has the same name and filters, and the same part of a matrix.
     /// Labels and versions do not count, because they change from night to night.
-    #[must_use]
     pub fn may_be_same_job(&self, other: &Self) -> bool {
         (&self.name, &self.filters_digest, self.scope, self.part_of_matrix())
             == (&other.name, &other.filters_digest, other.scope, other.part_of_matrix())
@@ -81,7 +79,6 @@ impl ExpectedResults {
     }
 
     /// A placeholder for a missing `run.json`: all targets are incomplete with this cause, and have no directory.
-    #[must_use]
     pub fn placeholder_summary(&self, run: String, cause: &str) -> RunJson {
         let verdict = Some(Verdict::Incomplete);
         let targets = self.targets.iter().map(|(name, target)| TargetJson {

@@ -6,5 +6,3 @@ pub mod sonobuoy;
 pub mod testgrid;
 
 pub use metadata::ExportMetadata;
-
-pub use crate::compat::export_names::*;

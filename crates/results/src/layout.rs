@@ -3,8 +3,6 @@
 
 use std::path::{Component, Path, PathBuf};
 
-pub use crate::compat::layout_names::*;
-
 /// The summary of a run, see [`run_json`](crate::run_json).
 pub const RUN_JSON: &str = "run.json";
 
@@ -47,106 +45,83 @@ pub struct RunDirectory {
 
 impl RunDirectory {
     /// The directory of a run in a results directory.
-    #[must_use]
     pub fn new(results: &Path, run: &str) -> Self {
         Self { path: results.join(run) }
     }
 
     /// The directory of a run at this path.
-    #[must_use]
     pub fn at(path: &Path) -> Self {
         Self { path: path.to_owned() }
     }
 
     /// The directory's path.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
     /// The parent directory, which holds all runs.
-    #[must_use]
     pub fn results(&self) -> &Path {
         self.path.parent().unwrap_or(Path::new("."))
     }
 
     /// The run's id.
-    #[must_use]
     pub fn name(&self) -> String {
         self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
     }
 
     /// The path of `run.json`.
-    #[must_use]
-    #[doc(hidden)]
     pub fn run_json_path(&self) -> PathBuf {
         self.path.join(RUN_JSON)
     }
 
     /// The directory with Multibeam's internal files.
-    #[must_use]
-    #[doc(hidden)]
     pub fn internal_dir(&self) -> PathBuf {
         self.path.join(".multibeam")
     }
 
     /// The run's ledger: the on-disk record of each scheduling decision and result.
-    #[must_use]
     pub fn ledger(&self) -> PathBuf {
         self.internal_dir().join("ledger")
     }
 
     /// The control socket of the `multibeam` process that owns the run.
-    #[must_use]
     pub fn socket(&self) -> PathBuf {
         self.internal_dir().join("control.sock")
     }
 
     /// The output of the run's suite processes.
-    #[must_use]
     pub fn workers(&self) -> PathBuf {
         self.internal_dir().join("workers")
     }
 
     /// A file that is locked while any of the run's suite processes is running.
-    #[must_use]
-    #[doc(hidden)]
     pub fn suite_processes_lock_path(&self) -> PathBuf {
         self.internal_dir().join("alive.lock")
     }
 
     /// A file that the owning `multibeam` process keeps locked.
-    #[must_use]
-    #[doc(hidden)]
     pub fn owner_lock_path(&self) -> PathBuf {
         self.internal_dir().join("owner.lock")
     }
 
     /// A marker file that says that the run is starting, and is not in its ledger yet. Only releases before 0.6 write
     /// it.
-    #[must_use]
-    #[doc(hidden)]
     pub fn starting_marker_path(&self) -> PathBuf {
         self.internal_dir().join("starting")
     }
 
     /// The validated run configuration, for the background process that will start the run.
-    #[must_use]
-    #[doc(hidden)]
     pub fn prepared_config_path(&self) -> PathBuf {
         self.internal_dir().join("prepared.json")
     }
 
     /// A file with the run's name. The ledger also has the name, but only one process at a time can open the ledger.
-    #[must_use]
-    #[doc(hidden)]
     pub fn name_file_path(&self) -> PathBuf {
         self.internal_dir().join("name")
     }
 }
 
 /// Whether a path is a single name: not absolute, not `..`, and without a subdirectory.
-#[must_use]
 pub fn is_single_path_component(name: &str) -> bool {
     let mut parts = Path::new(name).components();
     matches!((parts.next(), parts.next()), (Some(Component::Normal(_)), None))

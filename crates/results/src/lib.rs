@@ -10,26 +10,20 @@
 
 pub mod archive;
 pub mod build;
-#[doc(hidden)]
-pub mod compat;
 mod conclusion;
-#[doc(hidden)]
 pub mod context;
 mod error;
-#[doc(hidden)]
 pub mod expected;
 pub mod export;
 mod input;
 pub mod layout;
 pub mod plugins;
-#[doc(hidden)]
 pub mod problem;
 pub mod required_tests;
 pub mod run_json;
 pub mod status;
-#[doc(hidden)]
+pub mod stored;
 pub mod summary;
-#[doc(hidden)]
 pub mod triage;
 
 #[cfg(test)]
@@ -39,5 +33,3 @@ pub use conclusion::Conclusion;
 pub use error::ExportError;
 pub use input::ArchiveInput;
 pub use run_json::{RunJson, TargetJson};
-
-pub use crate::compat::root_names::*;

@@ -12,7 +12,6 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::plugins_names::*;
 use crate::run_json::RunJson;
 
 /// The subdirectory of a target that holds one directory per plugin.
@@ -116,7 +115,6 @@ pub enum ResultFormat {
 /// A plugin's lifecycle state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[serde(rename = "State")]
 pub enum PluginState {
     /// Not started yet.
     #[default]
@@ -131,7 +129,6 @@ pub enum PluginState {
 
 impl ResultFormat {
     /// Parses the `result-format` value of a plugin definition.
-    #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         match name {
             "junit" | "e2e" => Some(Self::Junit),
@@ -145,7 +142,6 @@ impl ResultFormat {
 
 impl PluginJson {
     /// Whether Sonobuoy would parse a file with this name as a result file.
-    #[must_use]
     pub fn is_result_file(&self, name: &str) -> bool {
         match self.result_format {
             _ if !self.result_files.is_empty() => self.result_files.iter().any(|file| file == name),
@@ -157,14 +153,11 @@ impl PluginJson {
     }
 
     /// Whether the plugin has all of its results.
-    #[must_use]
-    #[doc(hidden)]
     pub fn has_complete_results(&self) -> bool {
         self.verdict.is_some_and(|verdict| verdict <= Verdict::Failed)
     }
 
     /// The plugin's verdict within this run. An unfinished plugin is incomplete if the run was stopped or cancelled.
-    #[must_use]
     pub fn verdict_in(&self, run: &RunJson) -> Option<Verdict> {
         let is_halted =
             run.resumable || run.cancelled_by.is_some() || self.state == PluginState::Stopped;

@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use multibeam_model::compat::Round;
+use multibeam_model::round::Round;
 use serde::{Deserialize, Serialize};
 
 /// One reason why a job does not pass.
@@ -75,19 +75,16 @@ pub enum ProblemKind {
 
 impl Problem {
     /// A problem of the whole run.
-    #[must_use]
     pub fn new(kind: ProblemKind) -> Self {
         Self { kind, target: String::new(), round: 1, subject: String::new() }
     }
 
     /// A problem of a target.
-    #[must_use]
     pub fn in_round(kind: ProblemKind, round: Round<'_>) -> Self {
         Self { target: round.target.to_owned(), round: round.number, ..Self::new(kind) }
     }
 
     /// Whether this is a `TestMain` failure that a stop or a known failure had masked.
-    #[must_use]
     pub fn is_masked_failure(&self) -> bool {
         matches!(self.kind, ProblemKind::MaskedByKnownFailure | ProblemKind::MaskedByStop)
     }

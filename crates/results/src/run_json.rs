@@ -3,6 +3,7 @@
 //!
 //! Keys that were added after the first release have defaults, so that older files can be read.
 
+use multibeam_model::round::{Round, is_repeat_mode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
@@ -12,9 +13,8 @@ use multibeam_model::run::RunMode;
 use multibeam_model::{SpecState, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::compat::is_forced_stop;
-pub use crate::compat::run_json_names::*;
 use crate::layout::is_single_path_component;
+use crate::stored::is_forced_stop;
 
 /// The `cause` of a target whose run was stopped.
 pub(crate) const STOPPED_CAUSE: &str = "the run was stopped";
@@ -116,7 +116,6 @@ pub struct TargetJson {
 /// The forecast for a target at its start.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[serde(rename = "PlannedJson")]
 pub struct ForecastJson {
     /// The expected duration.
     pub expected_seconds: f64,
@@ -131,7 +130,6 @@ pub struct ForecastJson {
 
 impl ForecastJson {
     /// Whether most of the spec durations behind the forecast are guesses, which makes the forecast meaningless.
-    #[must_use]
     pub fn is_guess(&self) -> bool {
         self.low_seconds <= 0.0
     }
@@ -299,11 +297,8 @@ pub enum RunJsonError {
     },
 }
 
-// === impl RunJsonError ===
-
 impl RunJsonError {
     /// Advice for the user.
-    #[must_use]
     pub fn hint(&self) -> &'static str {
         match self {
             Self::Json(_) => {
@@ -315,12 +310,8 @@ impl RunJsonError {
     }
 }
 
-// === impl RunJson ===
-
 impl RunJson {
     /// The summary of a run of which only the id and the start are known.
-    #[doc(hidden)]
-    #[must_use]
     pub fn new(run: String, started: GoTime) -> Self {
         Self { format: RUN_JSON_FORMAT, run, started, ..Self::default() }
     }
@@ -369,8 +360,6 @@ impl RunJson {
     }
 
     /// Whether a cancellation or a stop may have interrupted specs. Such specs are not failures.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_cancelled_or_unfinished(&self) -> bool {
         self.cancelled_by.is_some() || self.ended.is_none()
     }
@@ -385,8 +374,6 @@ impl RunJson {
     }
 }
 
-// === impl SpecStateJson ===
-
 impl SpecStateJson {
     /// Whether the spec has timed out or was lost, so that no stop or cancel explains its failure.
     pub(crate) fn has_own_cause(&self) -> bool {
@@ -394,12 +381,8 @@ impl SpecStateJson {
     }
 }
 
-// === impl LostAttemptJson ===
-
 impl LostAttemptJson {
     /// The spec that has failed during an outage of its cluster, and the message of its failure.
-    #[doc(hidden)]
-    #[must_use]
     pub fn excused_failure(&self) -> Option<(&str, &str)> {
         self.reported
             .iter()
@@ -407,12 +390,9 @@ impl LostAttemptJson {
     }
 }
 
-// === impl TargetJson ===
-
 impl TargetJson {
     /// The specs that have ended as lost, each with its last attempt. The other steps of their containers have their
     /// own endings.
-    #[doc(hidden)]
     pub fn lost_specs(&self) -> impl Iterator<Item = (&str, &LostAttemptJson)> {
         let with_cause = self
             .failures
@@ -430,8 +410,6 @@ impl TargetJson {
     }
 
     /// A warning if the target ran on several clusters. The CNCF may reject such results even if they meet its rules.
-    #[doc(hidden)]
-    #[must_use]
     pub fn multi_cluster_warning(&self) -> Option<String> {
         let cluster_count =
             BTreeSet::from_iter(self.sessions.iter().map(|session| &session.cluster)).len();
@@ -444,17 +422,33 @@ impl TargetJson {
     }
 
     /// When the target ended, else when it started, in seconds since 1970.
-    #[must_use]
     pub fn time(&self) -> i64 {
         self.ended.or(self.started).map_or(0, |time| time.to_unix().0)
     }
 }
 
 /// Converts a Go time to a [`Timestamp`].
-#[must_use]
 pub fn timestamp_from_go(time: &GoTime) -> Timestamp {
     let (seconds, nanos) = time.to_unix();
     Timestamp(seconds.saturating_mul(1_000_000_000).saturating_add(i64::from(nanos)))
+}
+
+impl RunJson {
+    /// Whether this is a run of `--repeat`.
+    pub fn is_repeated(&self) -> bool {
+        is_repeat_mode(self.mode.as_ref())
+    }
+
+    /// Whether the run is a rerun or a `--repeat`, which only investigate failures. Histories and merges omit such
+    /// runs.
+    pub fn is_rerun_or_repeat(&self) -> bool {
+        self.rerun_of.is_some() || self.is_repeated()
+    }
+
+    /// Splits a target's name into the name that the user gave it and its `--repeat` round.
+    pub fn target_round<'a>(&self, target: &'a TargetJson) -> Round<'a> {
+        Round::parse(self.mode.as_ref(), &target.name)
+    }
 }
 
 #[cfg(test)]

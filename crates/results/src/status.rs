@@ -10,9 +10,8 @@ use multibeam_model::outcome::SpecState;
 use multibeam_model::plan::InitialForecast;
 use multibeam_model::status::{Failure, RefusedWorker, RunStatus, TargetStatus};
 
-use crate::compat::parse_cause;
-pub use crate::compat::status_names::*;
 use crate::run_json::{ForecastJson, RunJson, timestamp_from_go};
+use crate::stored::parse_cause;
 
 /// The placeholder name for a failed suite node, such as `BeforeSuite`. `run.json` only counts such failures.
 pub const SUITE_NODE: &str = "suite node";
@@ -28,7 +27,6 @@ fn forecast_from_json(json: ForecastJson) -> InitialForecast {
 
 /// The run's last status according to `run.json`. If the run has not ended, the time of its last activity is unknown,
 /// and [`RunStatus::updated`] is zero.
-#[must_use]
 pub fn status_from_run_json(summary: &RunJson) -> RunStatus {
     let resumed = summary.resumed.last().map(timestamp_from_go);
     let targets = summary.targets.iter().map(|target| {
@@ -111,7 +109,6 @@ pub fn status_from_run_json(summary: &RunJson) -> RunStatus {
 /// The final status of a run, from its summary and from `live_status`, which was built from its events. Failure
 /// messages come from the events. Counts come from `run.json`, because the events are incomplete: they lack the final
 /// state of specs whose process was lost, and everything before a resume.
-#[must_use]
 pub fn final_status(summary: &RunJson, live_status: &RunStatus) -> RunStatus {
     let mut status = status_from_run_json(summary);
     status.warnings.clone_from(&live_status.warnings);

@@ -76,7 +76,6 @@ impl fmt::Display for HaltCause {
 
 impl<'a> Summary<'a> {
     /// The summary of a run from its live status.
-    #[must_use]
     pub fn from_live_status(status: Cow<'a, RunStatus>) -> Self {
         let interruptions = status
             .targets
@@ -88,7 +87,6 @@ impl<'a> Summary<'a> {
 
     /// The summary of a run from its `run.json`. `live_status` is built from the run's events, and adds details that
     /// the file lacks.
-    #[must_use]
     pub fn from_run_json(run: &RunJson, state: RunState, live_status: &RunStatus) -> Self {
         let mut status = final_status(run, live_status);
         if state.is_under_way() {
@@ -108,7 +106,6 @@ impl<'a> Summary<'a> {
     }
 
     /// The summary of a run whose results are unavailable.
-    #[must_use]
     pub fn without_results(state: RunState, status: RunStatus) -> Self {
         Self::new(state, Cow::Owned(status), Vec::new())
     }
@@ -157,19 +154,16 @@ impl<'a> Summary<'a> {
     }
 
     /// Spec counts over all targets.
-    #[must_use]
     pub fn counts(&self) -> SpecResultCounts {
         self.targets.iter().map(|target| target.counts).sum()
     }
 
     /// How long the run has taken since its start or its last resume, if that is known.
-    #[must_use]
     pub fn elapsed(&self) -> Option<Duration> {
         last_activity(&self.status).map(|until| duration_between(self.status.started, until))
     }
 
     /// The verdict and the state together, such as `passed`, `running`, or `incomplete (stopped)`.
-    #[must_use]
     pub fn outcome_text(&self) -> String {
         match (self.verdict, self.state) {
             (None, state) => state.to_string(),
@@ -179,14 +173,12 @@ impl<'a> Summary<'a> {
     }
 
     /// The verdict of a target, or else the state of the run.
-    #[must_use]
     pub fn target_outcome_text(&self, target: usize) -> String {
         let verdict = self.status.targets[target].verdict;
         verdict.map_or_else(|| self.state.to_string(), |verdict| verdict.to_string())
     }
 
     /// A suffix for the verdict, if the verdict alone would mislead.
-    #[must_use]
     pub fn verdict_caveat(&self) -> &'static str {
         let conclusion = self.conclusion.as_ref().filter(|_| self.verdict.is_some());
         if conclusion.is_some_and(Conclusion::has_only_known_failures) {
@@ -197,7 +189,6 @@ impl<'a> Summary<'a> {
     }
 
     /// Whether the run ended early because a target had no usable cluster.
-    #[must_use]
     pub fn has_lost_cluster(&self) -> bool {
         let has_no_cluster =
             |target: &TargetStatus| matches!(target.cause, Some(NotRunCause::NoCluster(_)));
@@ -205,7 +196,6 @@ impl<'a> Summary<'a> {
     }
 
     /// Explains to users why the run is unfinished, and how to resume it. `None` for states that need no explanation.
-    #[must_use]
     pub fn state_explanation(&self) -> Option<String> {
         let (explanation, condition) = match self.state {
             RunState::Stopped => (STOPPED_CAUSE, ""),
@@ -227,13 +217,11 @@ impl<'a> Summary<'a> {
     }
 
     /// Names the event that interrupted specs, for messages.
-    #[must_use]
     pub fn interruption_cause(&self) -> &'static str {
         if self.status.cancelling { "the cancellation" } else { "the stop" }
     }
 
     /// Whether an entry in a target's failures was merely interrupted, and so is not a real failure.
-    #[must_use]
     pub fn is_interrupted(&self, target: usize, failure: &Failure) -> bool {
         self.targets[target].interruption.was_merely_interrupted(&failure.spec, failure.state)
     }
@@ -248,14 +236,11 @@ impl<'a> Summary<'a> {
 impl TargetSummary {
     /// The estimated and the actual duration of the suite. `None` before its end, after a resume, and if the estimate is
     /// a guess.
-    #[doc(hidden)]
-    #[must_use]
     pub fn estimated_and_actual(&self) -> Option<(Duration, Duration)> {
         self.estimate
     }
 
     /// Whether the text of the target's `cause` contains `message`.
-    #[must_use]
     pub fn is_caused_by(&self, message: &str) -> bool {
         self.cause.as_ref().is_some_and(|cause| cause.to_string().contains(message))
     }
@@ -267,14 +252,25 @@ fn last_activity(status: &RunStatus) -> Option<Timestamp> {
 }
 
 /// The suffix for the elapsed time of a resumed run. That time counts from the resume, so that it excludes the pause.
-#[doc(hidden)]
-#[must_use]
 pub fn resumed_suffix(status: &RunStatus) -> &'static str {
     if status.resumed { " since it was resumed" } else { "" }
 }
 
 /// The time from `from` to `to`; zero if `to` is earlier, because the clock was set back.
-#[must_use]
 pub fn duration_between(from: Timestamp, to: Timestamp) -> Duration {
     Duration::from_nanos(to.0.saturating_sub(from.0).try_into().unwrap_or_default())
+}
+
+impl Summary<'_> {
+    /// The `state` value in the output of `multibeam runs --json`. Scripts resume runs whose state is `left` (left
+    /// unfinished), so every run that has a resume command gets that value, even if its directory is only a copy of the
+    /// results.
+    pub fn state_for_runs_json(&self) -> &'static str {
+        match self.state {
+            RunState::Starting | RunState::Finishing => RunState::Running.as_str(),
+            RunState::Cancelled | RunState::NotStarted => RunState::Ended.as_str(),
+            state if state.is_resumable() || self.resume_command.is_some() => "left",
+            state => state.as_str(),
+        }
+    }
 }

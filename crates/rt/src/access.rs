@@ -33,8 +33,6 @@ pub enum Peer {
 
 impl Peer {
     /// Whether the peer may act in this role.
-    #[must_use]
-    #[doc(hidden)]
     pub fn may_act_as(&self, role: Role) -> bool {
         match self {
             Self::Certified(identity) | Self::Reached(identity) => identity.role == role,
@@ -45,8 +43,6 @@ impl Peer {
 
     /// Whether the peer may act as a worker of the cluster called `name`. A worker's certificate is valid for exactly
     /// one cluster.
-    #[must_use]
-    #[doc(hidden)]
     pub fn may_serve_cluster(&self, name: &str) -> bool {
         match self {
             Self::Certified(identity) | Self::Reached(identity) => {
@@ -67,7 +63,6 @@ pub struct RequireRole {
 
 impl RequireRole {
     /// A table without entries.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }

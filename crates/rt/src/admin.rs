@@ -18,7 +18,6 @@ use tokio::sync::oneshot;
 
 pub use readiness::{Readiness, ReadinessLatch, UnreadyComponent};
 
-pub use crate::compat::admin_names::*;
 use crate::metrics::Metrics;
 
 /// The admin endpoints cannot be served.
@@ -81,7 +80,6 @@ impl AdminServer {
     }
 
     /// The address that the server listens on.
-    #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }

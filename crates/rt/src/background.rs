@@ -33,7 +33,6 @@ pub enum Priority {
 
 /// Starts blocking `work` that waits for a client to read. Such work gets only a share of the runtime's blocking
 /// threads, so that clients that do not read cannot take them all. Waits while that share is in use.
-#[doc(hidden)]
 pub async fn spawn_for_reader<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
@@ -68,8 +67,6 @@ pub async fn in_background<T: Send + 'static>(
     })?;
     result.await.map_err(|_| io::Error::other(format!("{name} panicked")))
 }
-
-// === impl Priority ===
 
 impl Priority {
     /// Lowers the priority of the calling thread. Errors are ignored: the work then simply runs at normal priority.

@@ -6,8 +6,6 @@ use std::time::Duration;
 
 use tonic::{Code, Status};
 
-pub use crate::compat::backoff_names::*;
-
 /// Delays that grow exponentially from `min` to `max`, plus random jitter.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Backoff {
@@ -65,7 +63,6 @@ impl Backoff {
     }
 
     /// The wait after failure number `failures` (from 0); `random` is in `0.0..1.0`.
-    #[must_use]
     pub fn delay(&self, failures: u32, random: f64) -> Duration {
         let factor = 2_u32.saturating_pow(failures.min(31));
         let base = self.min.saturating_mul(factor).min(self.max);
@@ -74,7 +71,6 @@ impl Backoff {
 }
 
 /// A low-quality random number in `0.0..1.0`, suitable only for jitter.
-#[must_use]
 pub fn random() -> f64 {
     (crate::random::bits() >> 11) as f64 / (1_u64 << 53) as f64
 }
@@ -126,7 +122,6 @@ impl Recover for tonic::transport::Error {
 }
 
 /// Whether a call failed because the server's certificate does not have the name that was dialled.
-#[must_use]
 pub fn is_hostname_mismatch(status: &Status) -> bool {
     use rustls::CertificateError::{NotValidForName, NotValidForNameContext};
     causes(status).filter_map(|cause| cause.downcast_ref()).any(|cause| {
@@ -138,7 +133,6 @@ pub fn is_hostname_mismatch(status: &Status) -> bool {
 }
 
 /// Whether a call timed out. The server may be hung, and another server may take over.
-#[must_use]
 pub fn is_timeout_status(status: &Status) -> bool {
     status.code() == Code::DeadlineExceeded
         || causes(status).any(|cause| {
@@ -151,7 +145,6 @@ pub fn is_timeout_status(status: &Status) -> bool {
 
 /// The message of the innermost error of a failed call. That error has the actionable detail, while the errors that
 /// wrap it only say that the connection failed.
-#[must_use]
 pub fn root_cause_message(status: &Status) -> String {
     match causes(status).skip(1).last() {
         Some(reason) => reason.to_string(),

@@ -10,7 +10,6 @@ use tokio::time::Instant;
 ///
 /// # Panics
 /// On a kernel without this clock (before Linux 2.6.39).
-#[must_use]
 pub fn now_us() -> u64 {
     let now = clock_gettime(ClockId::CLOCK_BOOTTIME).expect("every supported kernel has the clock");
     let secs = u64::try_from(now.tv_sec()).expect("time since boot is not negative");
@@ -19,7 +18,6 @@ pub fn now_us() -> u64 {
 }
 
 /// Wall-clock time in nanoseconds since 1970-01-01T00:00:00Z. For reports only: it may jump.
-#[must_use]
 pub fn wall_ns() -> i64 {
     match SystemTime::now().duration_since(UNIX_EPOCH) {
         Ok(after) => i64::try_from(after.as_nanos()).unwrap_or(i64::MAX),
@@ -33,7 +31,6 @@ pub fn wall_ns() -> i64 {
 ///
 /// Call [`Self::elapsed`] about once a second. If more than two seconds pass between two calls, the excess is treated
 /// as a suspension, and is not counted.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Stopwatch {
     read_at: Instant,
@@ -45,7 +42,6 @@ impl Stopwatch {
     const MAX_GAP: Duration = Duration::from_secs(2);
 
     /// Starts at zero.
-    #[must_use]
     pub fn start() -> Self {
         Self { read_at: Instant::now(), elapsed: Duration::ZERO }
     }

@@ -27,7 +27,6 @@ wrapping_layer!(Deadlines, WithDeadlines);
 
 impl Deadlines {
     /// [`limits::CALL_DEADLINE`] for every method.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
@@ -42,15 +41,12 @@ impl Deadlines {
     /// Removes the deadline of one method, for a stream that lasts as long as its connection. Pings
     /// ([`limits::KEEP_ALIVE_INTERVAL`]) detect a broken connection.
     #[must_use]
-    #[doc(hidden)]
     pub fn without_deadline(mut self, path: &'static str) -> Self {
         Arc::make_mut(&mut self.table).insert(path, None);
         self
     }
 
     /// Whether a method overrides or disables the default deadline.
-    #[must_use]
-    #[doc(hidden)]
     pub fn has_override(&self, path: &str) -> bool {
         self.table.contains_key(path)
     }

@@ -8,7 +8,6 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::admin::ReadinessLatch;
 use crate::clock;
-pub use crate::compat::drain_names::*;
 use crate::tasks::{TaskGroup, TaskPanicked};
 
 /// Handlers for SIGTERM and SIGINT. Install them first, because process 1 of a container loses the signals for which it
@@ -53,7 +52,6 @@ impl Signals {
     }
 
     /// Waits for the next signal.
-    #[doc(hidden)]
     pub async fn recv(&mut self) -> ShutdownSignal {
         tokio::select! {
             _ = self.terminate.recv() => ShutdownSignal::Terminate,
@@ -64,7 +62,6 @@ impl Signals {
 
 /// Filters out duplicate signals. Wrappers such as `timeout` and `sudo` forward a signal that the terminal has already
 /// sent.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct SignalDebouncer(Option<tokio::time::Instant>);
 

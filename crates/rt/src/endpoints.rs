@@ -23,7 +23,6 @@ use tonic::transport::Channel;
 use tower::Service;
 use tower::util::BoxCloneSyncService;
 
-#[doc(hidden)]
 pub use self::takeover::Takeover;
 
 /// The response header in which a server that had to forward a call gives the leader's URL, so that the client can call
@@ -69,8 +68,6 @@ struct ChannelId {
     generation: u64,
 }
 
-// === impl Server ===
-
 impl Server {
     fn channel(&self) -> (u64, Transport) {
         self.channel.lock().unwrap_or_else(PoisonError::into_inner).clone()
@@ -97,14 +94,11 @@ impl Server {
     }
 }
 
-// === impl Endpoints ===
-
 impl Endpoints {
     /// The servers by their URLs, in the order in which they are tried.
     ///
     /// # Panics
     /// If `servers` is empty.
-    #[must_use]
     pub fn new(servers: impl IntoIterator<Item = (String, Channel)>) -> Self {
         Self::from_servers(
             servers.into_iter().map(|(url, channel)| (url, Transport::new(channel), None)),
@@ -116,8 +110,6 @@ impl Endpoints {
     ///
     /// # Panics
     /// If `servers` is empty.
-    #[must_use]
-    #[doc(hidden)]
     pub fn from_dialers(servers: impl IntoIterator<Item = (String, Dial)>) -> Self {
         Self::from_servers(
             servers.into_iter().map(|(url, dial)| (url, Transport::new(dial()), Some(dial))),
@@ -143,8 +135,6 @@ impl Endpoints {
 
     /// The same servers, over new connections. A stream that nobody reads, or a large one, delays all other calls on
     /// its connection. Both clients still switch servers together.
-    #[must_use]
-    #[doc(hidden)]
     pub fn with_own_connections(&self) -> Self {
         let reconnect = |server: &Server| Server {
             url: server.url.clone(),
@@ -162,27 +152,22 @@ impl Endpoints {
     }
 
     /// Makes the next calls use new connections. Behind one address, those may reach another server.
-    #[doc(hidden)]
     pub fn reconnect(&self) {
         self.servers.iter().for_each(|server| server.redial(server.channel().0));
     }
 
     /// A client for each server, which calls only that one.
-    #[doc(hidden)]
     pub fn each_server(&self) -> impl Iterator<Item = Self> {
         (0..self.servers.len()).map(|index| self.pinned_to(index))
     }
 
     /// A client that calls only the server that is in use now.
-    #[must_use]
-    #[doc(hidden)]
     pub fn current_server(&self) -> Self {
         self.pinned_to(self.current_index())
     }
 
     /// Makes calls wait for a takeover, except those to one particular server.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_takeover(self, takeover: &'static Takeover) -> Self {
         Self { takeover: Some(takeover), ..self }
     }
@@ -198,20 +183,16 @@ impl Endpoints {
     }
 
     /// The URL of the server in use; empty if these endpoints were made from a bare [`Channel`].
-    #[must_use]
-    #[doc(hidden)]
     pub fn current_url(&self) -> &str {
         &self.servers[self.current_index()].url
     }
 
     /// Switches to the next server. Callers need this for streams, whose end does not trigger a failover.
-    #[doc(hidden)]
     pub fn switch_to_next(&self) {
         self.on_unreachable(self.current_channel().0);
     }
 
     /// Like [`Self::switch_to_next`], but keeps the connection, for a server that is slow or has failed one call.
-    #[doc(hidden)]
     pub fn avoid_current(&self) {
         let server_index = self.current_index();
         self.servers[server_index].set_reachable(false);

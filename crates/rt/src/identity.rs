@@ -27,7 +27,6 @@ impl Role {
     pub const ALL: [Self; 4] = [Self::Coordinator, Self::Aggregator, Self::Worker, Self::User];
 
     /// The role's name in certificates and file names.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Coordinator => "coordinator",
@@ -108,7 +107,6 @@ const SCHEME: &str = "multibeam://";
 
 impl Identity {
     /// The subject alternative name for this holder.
-    #[must_use]
     pub fn to_uri(&self) -> String {
         let (role, kind) = (self.role, self.role.kind());
         format!("{SCHEME}role/{role}/{kind}/{}", percent_encode_name(&self.name))
@@ -154,7 +152,7 @@ impl fmt::Display for Identity {
 
 /// Percent-encodes all but RFC 3986's unreserved characters.
 pub(crate) fn percent_encode_name(text: &str) -> String {
-    multibeam_text::internal::percent_encode(text, b"-._~")
+    multibeam_text::percent_encode(text, b"-._~")
 }
 
 fn percent_decode(text: &str) -> Option<String> {

@@ -8,7 +8,6 @@ pub mod admin;
 pub mod background;
 pub mod backoff;
 pub mod clock;
-mod compat;
 pub mod deadline;
 pub mod drain;
 pub mod endpoints;
@@ -19,12 +18,9 @@ pub mod memory;
 pub mod metrics;
 pub mod packed;
 pub mod pki;
-#[doc(hidden)]
 pub mod random;
-#[doc(hidden)]
 pub mod replicas;
 pub mod reverse;
-#[doc(hidden)]
 pub mod server;
 pub mod tasks;
 pub mod telemetry;
@@ -38,8 +34,3 @@ mod transport;
 
 #[cfg(test)]
 mod tests;
-
-/// The names of [`background`] before 0.3.0.
-pub mod leisure {
-    pub use crate::background::{Priority as Leisure, in_background as at_leisure};
-}

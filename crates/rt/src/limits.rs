@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-pub use crate::compat::limits_names::*;
-
 /// How long a unary call may take on the server, unless its method has its own limit. This is longer than a leader
 /// election among the aggregators, and shorter than a worker's default lease.
 pub const CALL_DEADLINE: Duration = Duration::from_secs(30);

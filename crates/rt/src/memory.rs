@@ -47,14 +47,12 @@ pub struct MemoryStream(DuplexStream);
 pub struct MemoryConnectInfo;
 
 /// A transport within this process.
-#[must_use]
 pub fn duplex() -> (Connector, Incoming) {
     let (accept, connections) = mpsc::channel(BACKLOG);
     (Connector { accept }, Incoming { connections })
 }
 
 /// A server with the settings that fit this transport.
-#[must_use]
 pub fn server() -> Server {
     // Disable keep-alive pings: an in-memory connection cannot break silently, and pings could time out spuriously when
     // this process is busy.
@@ -64,8 +62,6 @@ pub fn server() -> Server {
 /// A client that runs the handlers of `routes` in the caller's own task. Messages are encoded and `layers` apply as on a
 /// server, but there is no HTTP/2, whose frames and task switches cost more than a small call itself. A streamed
 /// response advances only while it is read, and a handler's panic is the caller's.
-#[doc(hidden)]
-#[must_use]
 pub fn direct<L>(layers: L, routes: Routes) -> Endpoints
 where
     L: Layer<Routes>,
@@ -86,7 +82,6 @@ where
 
 impl Connector {
     /// A channel that connects when it is first used, and again whenever its connection has ended.
-    #[must_use]
     pub fn channel(&self) -> Channel {
         let accept = self.accept.clone();
         let connect = tower::service_fn(move |_: Uri| {

@@ -29,7 +29,6 @@ pub struct Metrics {
 impl Metrics {
     /// The metrics that every process has: `process_*`, `multibeam_build_info` with the binary's `version` and the
     /// `service`, and `multibeam_task_panics_total`.
-    #[must_use]
     pub fn new(service: &'static str, version: &'static str) -> Self {
         let mut registry = Registry::default();
         registry.register_collector(Box::new(process::ProcessCollector::started_now()));
@@ -47,7 +46,6 @@ impl Metrics {
     }
 
     /// All metrics as OpenMetrics text.
-    #[must_use]
     pub fn encode(&self) -> String {
         let mut encoded = String::new();
         if let Err(error) = text::encode(&mut encoded, &self.lock()) {

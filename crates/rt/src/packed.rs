@@ -7,8 +7,6 @@ use multibeam_files::read_at_most;
 use zstd::stream::read::Decoder;
 use zstd::zstd_safe::DCtx;
 
-pub use crate::compat::packed_names::*;
-
 /// The largest decompression context that a thread keeps for its next call, in bytes.
 const MAX_CACHED_CONTEXT_BYTES: usize = 512 << 10;
 

@@ -20,10 +20,8 @@ pub const AUTHORITY_CERTIFICATE: &str = "ca.pem";
 pub const AUTHORITY_KEY: &str = "ca.key";
 
 /// The validity of a CA that the CLI creates. Ten years, because replacing it means touching every host.
-#[doc(hidden)]
 pub const CA_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 /// The validity of a certificate that the CLI issues. One year is common for such certificates.
-#[doc(hidden)]
 pub const CERTIFICATE_VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// The common name of every generated CA. Different CAs are told apart only by their keys.
@@ -108,8 +106,6 @@ pub fn issue(
 }
 
 /// The paths of the files that [`issue`] uses for an identity.
-#[doc(hidden)]
-#[must_use]
 pub fn pem_files_for(dir: &Path, identity: &Identity) -> PemFiles {
     let stem = format!("{}-{}", identity.role, percent_encode_name(&identity.name));
     PemFiles {

@@ -93,11 +93,8 @@ struct OutageEntry<'a> {
     written: Option<(u64, Instant)>,
 }
 
-// === impl Replicas ===
-
 impl Replicas {
     /// A client of the servers at `endpoints`. `role` names one of them in messages, such as `aggregator`.
-    #[must_use]
     pub fn new(role: &'static str, endpoints: Endpoints) -> Self {
         Self { role, endpoints, health: Arc::default(), upload_bytes: Arc::default() }
     }
@@ -163,7 +160,6 @@ impl Replicas {
 
     /// The current outage. Its code is `RESOURCE_EXHAUSTED` if the service answers but lacks a resource, such as disk
     /// space, and otherwise `UNAVAILABLE`.
-    #[must_use]
     pub fn outage(&self) -> Option<Status> {
         self.health.borrow().outage().cloned()
     }
@@ -276,15 +272,11 @@ impl Replicas {
     }
 }
 
-// === impl Health ===
-
 impl Health {
     fn outage(&self) -> Option<&Status> {
         self.outages.values().next()
     }
 }
-
-// === impl ServerAttempts ===
 
 impl ServerAttempts {
     fn is_due(&self) -> bool {
@@ -304,15 +296,11 @@ impl ServerAttempts {
     }
 }
 
-// === impl PendingUpload ===
-
 impl Drop for PendingUpload<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(self.1, Ordering::Relaxed);
     }
 }
-
-// === impl OutageEntry ===
 
 impl OutageEntry<'_> {
     fn update(&mut self, outage: Status) {

@@ -25,7 +25,6 @@ use tonic::transport::server::Connected;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
 
 use crate::backoff::{Backoff, random};
-pub use crate::compat::reverse_names::*;
 use crate::endpoints::{Dial, Endpoints};
 use crate::identity::Identity;
 use crate::tasks::Spawner;
@@ -89,7 +88,6 @@ impl ReverseListener {
     }
 
     /// The port.
-    #[must_use]
     pub fn port(&self) -> u16 {
         self.port
     }
@@ -113,7 +111,6 @@ impl ReverseListener {
     }
 
     /// Endpoints for calling the server at the other end. They use a new connection whenever the last one has failed.
-    #[must_use]
     pub fn endpoints(&self) -> Endpoints {
         let this = self.clone();
         let dial: Dial = Arc::new(move || this.channel());
@@ -131,14 +128,12 @@ impl ReverseListener {
     }
 
     /// Waits until no connection has arrived for `idle_timeout`. A live server opens one at least every 15 s.
-    #[doc(hidden)]
     pub async fn wait_until_idle_for(&self, idle_timeout: Duration) {
         let mut count = self.shared.count.subscribe();
         while let Ok(Ok(())) = tokio::time::timeout(idle_timeout, count.changed()).await {}
     }
 
     /// Waits for the next connection.
-    #[doc(hidden)]
     pub async fn wait_for_connection(&self) {
         // This cannot fail, because `self` holds the sender.
         let _ = self.shared.count.subscribe().changed().await;
@@ -218,14 +213,12 @@ struct SpareHandle {
 pub struct ReverseConnectInfo(pub Identity);
 
 /// Creates the server's side of the transport.
-#[must_use]
 pub fn connections() -> (ReverseConnector, Incoming) {
     let (sender, receiver) = mpsc::channel(BACKLOG);
     (ReverseConnector { opened: sender }, Incoming { opened: receiver })
 }
 
 /// A server with the settings that fit this transport.
-#[must_use]
 pub fn server() -> Server {
     transport::server_builder()
 }

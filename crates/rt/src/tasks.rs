@@ -51,7 +51,6 @@ pub struct TaskPanicked {
 }
 
 /// Like [`JoinSet::spawn`], but tokio's code for a task is compiled once for each `T`, and not for each future.
-#[doc(hidden)]
 pub trait SpawnBoxed<T> {
     /// Starts `future` in this set.
     fn spawn_boxed(&mut self, future: impl Future<Output = T> + Send + 'static) -> AbortHandle;
@@ -67,7 +66,6 @@ impl<T: Send + 'static> SpawnBoxed<T> for JoinSet<T> {
 static PANICS: AtomicU64 = AtomicU64::new(0);
 
 /// How many tasks of this process have panicked, for the metrics.
-#[must_use]
 pub fn panics() -> u64 {
     PANICS.load(Ordering::Relaxed)
 }
@@ -103,7 +101,6 @@ impl Default for TaskGroup {
 
 impl TaskGroup {
     /// An empty group.
-    #[must_use]
     pub fn new() -> Self {
         Self {
             shared: Arc::new(GroupInner {
@@ -115,7 +112,6 @@ impl TaskGroup {
     }
 
     /// A handle that starts tasks in this group.
-    #[must_use]
     pub fn spawner(&self) -> Spawner {
         Spawner { shared: Arc::clone(&self.shared) }
     }
@@ -231,8 +227,6 @@ impl Spawner {
     }
 
     /// The signal that tells this group's tasks to finish.
-    #[must_use]
-    #[doc(hidden)]
     pub fn drain_signal(&self) -> Drain {
         Drain { draining: self.shared.draining.subscribe() }
     }
@@ -253,7 +247,6 @@ impl Task {
     }
 
     /// Returns when the task has ended, in whatever way.
-    #[doc(hidden)]
     pub async fn join(&self) {
         self.shared.wait(|state| (!state.running.contains_key(&self.id)).then_some(())).await;
     }
@@ -267,7 +260,6 @@ impl Drain {
     }
 
     /// Whether the group drains.
-    #[must_use]
     pub fn is_requested(&self) -> bool {
         *self.draining.borrow()
     }

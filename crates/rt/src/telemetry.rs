@@ -215,7 +215,6 @@ fn parse_filter(filter: String) -> Result<EnvFilter, TelemetryError> {
 
 impl TelemetryGuard {
     /// A warning if trace export is configured but disabled, or if `OTEL_*` sizes were capped.
-    #[must_use]
     pub fn warning(&self) -> Option<&str> {
         self.warning.as_deref()
     }

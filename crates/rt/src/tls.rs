@@ -25,7 +25,6 @@ pub use credentials::Credentials;
 #[cfg(feature = "otlp")]
 pub(crate) use credentials::install_crypto_provider;
 
-pub use crate::compat::tls_names::*;
 use crate::endpoints::Dial;
 use crate::identity::{Identity, IdentityError};
 use crate::{limits, transport};
@@ -174,7 +173,6 @@ impl Security {
     ///
     /// # Panics
     /// Outside of a tokio runtime.
-    #[doc(hidden)]
     pub fn dialer(&self, url: &str) -> Result<Dial, TlsError> {
         let _ = self.channel(url)?;
         let (this, url) = (self.clone(), url.to_owned());
@@ -195,7 +193,6 @@ impl Security {
     }
 
     /// The connections of a server with this security, for `serve_with_incoming_shutdown`.
-    #[must_use]
     pub fn incoming(&self, listener: TcpListener) -> Incoming {
         Incoming::new(listener, self.credentials().cloned())
     }
@@ -203,13 +200,11 @@ impl Security {
     /// A tonic server builder, to which the caller adds layers and services. The server must be given the connections
     /// from [`Security::incoming`], because it does no TLS itself. A plain-text server also needs
     /// [`crate::access::RequireRole::accept_plaintext`].
-    #[must_use]
     pub fn server(&self) -> Server {
         transport::server_builder()
     }
 
     /// The certificates, if there are any.
-    #[must_use]
     pub fn credentials(&self) -> Option<&Credentials> {
         match self {
             Self::MutualTls(credentials) => Some(credentials),
@@ -233,7 +228,6 @@ impl Security {
     ///
     /// # Errors
     /// See [`Security::channel`].
-    #[doc(hidden)]
     pub fn channel_with_timeout(&self, url: &str, timeout: Duration) -> Result<Channel, TlsError> {
         let scheme = match self {
             Self::MutualTls(_) => "https",

@@ -11,8 +11,6 @@ use tower::{Layer, Service};
 use tracing::Span;
 use tracing::instrument::{Instrument, Instrumented};
 
-pub use crate::compat::trace_names::*;
-
 /// The target of every span that is exported.
 pub const TRACE_TARGET: &str = "multibeam_trace";
 
@@ -37,7 +35,6 @@ pub fn extract(span: &Span, headers: &HeaderMap) {
 
 /// The context of `span` as a `traceparent` value, or `None` if tracing is off. Streams send their headers only once,
 /// so their messages carry the context in this form.
-#[must_use]
 pub fn to_traceparent(span: &Span) -> Option<String> {
     if span.is_disabled() {
         return None;

@@ -12,7 +12,6 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
 
-pub use crate::compat::uds_names::*;
 use crate::transport;
 
 /// The longest path that fits into a socket address, without the final NUL (`unix(7)`).
@@ -129,7 +128,6 @@ fn bind_in(private: &Path, path: &Path) -> io::Result<UnixListener> {
 impl Listener {
     /// Returns the stream of connections for `serve_with_incoming`, and the guard of the socket's file. Keep the guard
     /// for as long as the server runs.
-    #[must_use]
     pub fn into_incoming(mut self) -> (UnixListenerStream, SocketFile) {
         let listener = self.listener.take().expect("taken only here, by value");
         (UnixListenerStream::new(listener), self.guard)
@@ -147,7 +145,6 @@ impl Drop for SocketFile {
 }
 
 /// A server with the settings that fit this transport.
-#[must_use]
 pub fn server() -> Server {
     transport::server_builder().http2_keepalive_interval(None)
 }

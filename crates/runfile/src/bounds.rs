@@ -23,5 +23,4 @@ pub const MAX_RESOLVED_BYTES: usize = 16 * 1024 * 1024;
 
 /// Maximum number of failed specs to retry in isolation, to confirm their failures. Each retry counts toward
 /// [`MAX_TARGETS`].
-#[doc(hidden)]
 pub const MAX_ISOLATED_RETRY_SPECS: u32 = 80;

@@ -16,7 +16,6 @@
 //! mistake exactly once. Checking stops early only if the file is not YAML, or is not a run file of this format.
 
 pub mod bounds;
-mod compat;
 mod example;
 mod label_filter;
 mod mention;
@@ -31,16 +30,12 @@ mod template;
 #[cfg(test)]
 mod tests;
 
-#[expect(deprecated, reason = "it was released")]
-pub use compat::examine_with_plugins;
 pub use example::{Example, example_text};
 pub use mention::{MentionedResource, ResourceMention};
 pub use mode::Mode;
 pub use multibeam_document::human::{ByteSize, HumanDuration, ParseDurationError, ParseSizeError};
 pub use multibeam_document::{Code, Diagnostic, Diagnostics, Severity, SourcePosition, Styles};
-#[doc(hidden)]
 pub use name::is_label_key;
-#[doc(hidden)]
 pub use name::is_run_or_cluster_name;
 pub use name::{MAX_RUN_OR_CLUSTER_NAME, MAX_TARGET_NAME, is_target_name};
 pub use schema::{schema, schema_text};
@@ -67,8 +62,6 @@ pub use settings::target::Target;
 use multibeam_document::Format;
 use serde_json::Value;
 
-pub use crate::compat::root_names::*;
-
 /// The format of run files.
 static RUN_FILE_FORMAT: Format = Format {
     root: &settings::RUN_SCHEMA,
@@ -90,7 +83,7 @@ pub struct ParsedRunFile {
 }
 
 /// The result of checking a run file, which may be invalid.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug)]
 pub struct RunFileAnalysis {
     /// The run that the file describes, if there are no errors.
     pub run: Option<RunFile>,
@@ -98,66 +91,6 @@ pub struct RunFileAnalysis {
     pub found: Diagnostics,
     /// The files and directories that the run file names, as far as they can be read despite errors.
     pub mentions: Vec<ResourceMention>,
-}
-
-/// Reads a run file. `file_name` is used only in messages.
-///
-/// # Errors
-/// Returns every mistake in the file, including warnings.
-pub fn parse(file_name: &str, text: &str) -> Result<ParsedRunFile, Diagnostics> {
-    parse_with_mode(file_name, text, None)
-}
-
-/// Reads a run file. If `mode` (a preset such as `certified-conformance`) is given, it selects the specs.
-///
-/// # Errors
-/// Returns every mistake in the file, including warnings. Settings that contradict the mode are mistakes.
-pub fn parse_with_mode(
-    file_name: &str,
-    text: &str,
-    mode: Option<Mode>,
-) -> Result<ParsedRunFile, Diagnostics> {
-    parse_bytes_with_mode(file_name, text.as_bytes(), mode)
-}
-
-/// Reads the bytes of a run file, which must be UTF-8, or UTF-16 with a byte order mark.
-///
-/// # Errors
-/// Returns every mistake in the file, including warnings.
-pub fn parse_bytes(file_name: &str, bytes: &[u8]) -> Result<ParsedRunFile, Diagnostics> {
-    parse_bytes_with_mode(file_name, bytes, None)
-}
-
-/// Reads the bytes of a run file, and selects the specs of a mode, if there is one.
-///
-/// # Errors
-/// Returns every mistake in the file, including warnings.
-pub fn parse_bytes_with_mode(
-    file_name: &str,
-    bytes: &[u8],
-    mode: Option<Mode>,
-) -> Result<ParsedRunFile, Diagnostics> {
-    match examine(file_name, bytes, mode) {
-        RunFileAnalysis { run: Some(run), found: warnings, mentions } => {
-            Ok(ParsedRunFile { run, warnings, mentions })
-        }
-        RunFileAnalysis { found: diagnostics, .. } => Err(diagnostics),
-    }
-}
-
-/// Does the same as [`parse_bytes_with_mode`], but also returns what can be read of a file with mistakes. So
-/// callers can check the files and directories that it names, and report all mistakes together.
-#[must_use]
-pub fn examine(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileAnalysis {
-    read(file_name, bytes, mode).analysis
-}
-
-/// Everything that is read from a run file.
-#[doc(hidden)]
-#[derive(Debug)]
-pub struct RunFileContents {
-    /// The run, and the file's diagnostics.
-    pub analysis: RunFileAnalysis,
     /// The configured plugins.
     pub plugins: PluginList,
     /// The pattern and the reason of each entry of `alsoSkip`, by the name of its target.
@@ -167,18 +100,39 @@ pub struct RunFileContents {
     pub top_level_scalars: Vec<(String, Value, SourcePosition)>,
 }
 
+/// Reads a run file. `file_name` is used only in messages.
+///
+/// # Errors
+/// Returns every mistake in the file, including warnings.
+pub fn parse(file_name: &str, text: &str) -> Result<ParsedRunFile, Diagnostics> {
+    parse_bytes(file_name, text.as_bytes(), None)
+}
+
+/// Reads the bytes of a run file, and selects the specs of a mode, if there is one.
+///
+/// # Errors
+/// Returns every mistake in the file, including warnings.
+pub fn parse_bytes(
+    file_name: &str,
+    bytes: &[u8],
+    mode: Option<Mode>,
+) -> Result<ParsedRunFile, Diagnostics> {
+    match read(file_name, bytes, mode) {
+        RunFileAnalysis { run: Some(run), found: warnings, mentions, .. } => {
+            Ok(ParsedRunFile { run, warnings, mentions })
+        }
+        RunFileAnalysis { found: diagnostics, .. } => Err(diagnostics),
+    }
+}
+
 /// Reads as much of a run file as its errors allow.
-#[doc(hidden)]
-#[must_use]
-pub fn read(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileContents {
+pub fn read(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileAnalysis {
     read_contents(file_name, bytes, mode, false)
 }
 
 /// Like [`read`], for a run on Multibeam's services: a permanently deployed coordinator and its workers. The file need
 /// not name a suite, because each worker fetches the suite for its cluster's Kubernetes release.
-#[doc(hidden)]
-#[must_use]
-pub fn read_for_services(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileContents {
+pub fn read_for_services(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileAnalysis {
     read_contents(file_name, bytes, mode, true)
 }
 
@@ -187,7 +141,7 @@ fn read_contents(
     bytes: &[u8],
     mode: Option<Mode>,
     is_for_services: bool,
-) -> RunFileContents {
+) -> RunFileAnalysis {
     let mut plugins = PluginList::default();
     let (mut top_level_scalars, mut skips) = (Vec::new(), resolve::SkipsByTarget::new());
     let (parsed, diagnostics) =
@@ -209,10 +163,12 @@ fn read_contents(
             (run, mentions.with_positions(|span| sink.locate(span)))
         });
     let (run, mentions) = parsed.map(|(run, mentions)| (Some(run), mentions)).unwrap_or_default();
-    let analysis = RunFileAnalysis {
+    RunFileAnalysis {
         run: run.filter(|_| !diagnostics.has_errors()),
         found: diagnostics,
         mentions,
-    };
-    RunFileContents { analysis, plugins, skips, top_level_scalars }
+        plugins,
+        skips,
+        top_level_scalars,
+    }
 }

@@ -115,7 +115,7 @@ impl fmt::Display for Mode {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ParsedRunFile, parse_with_mode, pattern};
+    use crate::{ParsedRunFile, parse_bytes, pattern};
 
     const HEAD: &str = "apiVersion: multibeam.dev/v1\nkind: Run\n";
 
@@ -123,7 +123,7 @@ mod tests {
         let text = format!(
             "{HEAD}{more}\nsuite: {{binary: ./e2e.test{suite}}}\ntargets: [{{name: a, clusters: [{{name: x}}]}}]\n"
         );
-        parse_with_mode("run.yaml", &text, Some(mode)).map_err(|error| error.to_string())
+        parse_bytes("run.yaml", text.as_bytes(), Some(mode)).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -78,7 +78,6 @@ pub(crate) fn target_dir(name: &str) -> Result<String, NameError> {
 }
 
 /// Whether a target can have this name.
-#[must_use]
 pub fn is_target_name(name: &str) -> bool {
     target_dir(name).is_ok()
 }
@@ -98,8 +97,6 @@ fn slug(name: &str) -> String {
 }
 
 /// Whether a run or cluster can have this name.
-#[doc(hidden)]
-#[must_use]
 pub fn is_run_or_cluster_name(name: &str) -> bool {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
     let is_allowed_at_ends = |c: char| c.is_ascii_alphanumeric();
@@ -117,7 +114,6 @@ pub(crate) fn is_axis_name(name: &str) -> bool {
 }
 
 /// Whether a label can have this name: `[A-Za-z0-9][A-Za-z0-9._/-]*`, at most 63 characters.
-#[must_use]
 pub fn is_label_key(name: &str) -> bool {
     name.len() <= 63
         && name.starts_with(|c: char| c.is_ascii_alphanumeric())

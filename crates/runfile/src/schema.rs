@@ -7,14 +7,12 @@ use crate::RUN_FILE_FORMAT;
 /// The JSON schema (draft 2020-12) of run files, for editors and for programs that write run
 /// files. It checks less than [`crate::parse`]: not references, regular expressions, or the bounds of
 /// durations, and nothing that depends on two values at once.
-#[must_use]
 pub fn schema() -> Value {
     let id = "urn:multibeam:schema:v1:run";
     multibeam_document::schema(&RUN_FILE_FORMAT, id, "Multibeam run file")
 }
 
 /// [`schema`] as the text of a file.
-#[must_use]
 pub fn schema_text() -> String {
     multibeam_document::schema_text(&schema())
 }

@@ -5,5 +5,4 @@ pub mod plugins;
 pub(crate) mod report_dir;
 pub mod shards;
 pub mod snapshot;
-#[doc(hidden)]
 pub mod triage;

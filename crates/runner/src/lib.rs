@@ -46,7 +46,6 @@
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 mod addons;
-mod compat;
 mod results;
 mod run;
 pub mod services;
@@ -54,18 +53,14 @@ mod setup;
 mod support;
 
 use addons::report_dir;
-#[doc(hidden)]
 pub use addons::triage;
 pub use addons::{coverage, plugins, shards, snapshot};
-#[doc(hidden)]
 pub use results::certification;
 pub use results::{history, page, runs};
 pub use setup::{doctor, run_file, suites};
-#[doc(hidden)]
 pub use support::json_object::JsonObject;
 pub use support::{blocking, clock, error, files, location, notice, shown_path};
 
-pub use compat::look_at_auto;
 pub use error::{Error, ErrorKind};
 pub use location::{Location, Tls};
 pub use multibeam_aggregator::render::{ReportFeedItem, SpecReportFeed};
@@ -79,12 +74,9 @@ pub use run::{
     Control, DetachedRun, Event, Handle, InCluster, Outcome, ResolvedRun, Run, run_as_guard,
     watch_run,
 };
-#[doc(hidden)]
 pub use run::{
     DRY_RUN_FLAGS, WorkerSetup, await_retries, dry_runs_dir, estimate_auto_concurrency,
     retry_failures_of_ended_runs,
 };
 pub use run_file::clusters::ClusterSelection;
 pub use suites::selection::Selection;
-
-pub use crate::compat::root_names::*;

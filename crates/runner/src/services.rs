@@ -1,7 +1,6 @@
 //! Starts a run's coordinator, ledger (database of results), and workers in this process, or connects to them if they
 //! run as separate services.
 
-#[doc(hidden)]
 pub mod clusters;
 pub mod connect;
 pub(crate) mod control_socket;
@@ -16,6 +15,5 @@ pub(crate) mod run_directory;
 pub(crate) mod secrets;
 pub mod served;
 pub mod server;
-#[doc(hidden)]
 pub mod site;
 pub(crate) mod workers;

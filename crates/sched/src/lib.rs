@@ -53,7 +53,6 @@
 //! | A new coordinator adopts running processes. | `steps::takeover` |
 //! | In large runs, routine process events do not trigger a full pass. | `steps::passes` |
 
-mod compat;
 mod hints;
 mod messages;
 mod policy;
@@ -74,21 +73,17 @@ use multibeam_model::{
 };
 
 pub use hints::Hints;
-#[doc(hidden)]
 pub use messages::SchedulerNotice;
 pub use messages::{Input, Order, Output};
 pub use policy::limit::ConcurrencyBounds;
 use state::availability::AvailabilityTable;
 pub use state::pace::DurationRatios;
-#[doc(hidden)]
 pub use state::pool::POOL_VISIT_COUNT;
 pub use state::recovered::{
     RecoveredGroup, RecoveredRun, RecoveredSession, RecoveredTarget, Takeover,
 };
 use state::tallies::AttemptTallies;
 pub use view::ProcessView;
-
-pub use crate::compat::root_names::*;
 
 /// The scheduler's configuration, which is fixed for the whole run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,18 +116,14 @@ pub struct Scheduler {
     run: state::run::Run,
 }
 
-// === impl Scheduler ===
-
 impl Scheduler {
     /// The scheduler of a new run, or of one that an earlier coordinator has left behind.
-    #[must_use]
     pub fn new(config: SchedulerConfig, recovered: Option<RecoveredRun>) -> Self {
         Self { run: state::run::Run::new(config, recovered.unwrap_or_default()) }
     }
 
     /// Sets the priorities of a target's parallel groups: a group does not start while one with a lower number could
     /// start instead. Groups that are not listed have 0. This has no effect after [`Input::TargetPrepared`].
-    #[doc(hidden)]
     pub fn set_priorities(&mut self, target: TargetId, priorities: BTreeMap<GroupId, u32>) {
         if let Some(target) = self.run.unprepared_target_mut(target) {
             target.parallel_pool.priorities = priorities;
@@ -141,7 +132,6 @@ impl Scheduler {
 
     /// Sets the Ginkgo container of each parallel group. Groups without a known duration are ordered by the measured
     /// durations of other groups in their container. This has no effect after [`Input::TargetPrepared`].
-    #[doc(hidden)]
     pub fn set_containers(&mut self, target: TargetId, containers: BTreeMap<GroupId, u32>) {
         if let Some(target) = self.run.unprepared_target_mut(target) {
             target.parallel_pool.set_containers(containers);
@@ -150,7 +140,6 @@ impl Scheduler {
 
     /// After a takeover or resume, reads from the run's record which clusters have started a suite but not completed
     /// it, and whether a step of an unfinished Ordered container has failed.
-    #[doc(hidden)]
     pub fn restore_unfinished_suites(&mut self, record: &RunRecord) {
         for (id, target) in &mut self.run.targets {
             target.unfinished_suites =
@@ -166,7 +155,6 @@ impl Scheduler {
     /// For a target with several clusters, enables health tracking and the retry of self-skipped groups on the other
     /// clusters. Call this method before [`Input::TargetPrepared`]. From then on, call [`Scheduler::note_skip`],
     /// [`Scheduler::note_attempt_record`], and [`Scheduler::take_notices`].
-    #[doc(hidden)]
     pub fn enable_cluster_tracking(
         &mut self,
         id: TargetId,
@@ -182,7 +170,6 @@ impl Scheduler {
     }
 
     /// Records that a spec skipped itself. Returns whether another cluster may still run it.
-    #[doc(hidden)]
     pub fn note_skip(&mut self, attempt: AttemptId, spec: SpecIndex) -> bool {
         self.run
             .tallies_mut(attempt.target)
@@ -191,7 +178,6 @@ impl Scheduler {
     }
 
     /// Records the ledger's reports of an attempt. Call it before the attempt's [`Input::LossVoided`].
-    #[doc(hidden)]
     pub fn note_attempt_record(&mut self, attempt: AttemptId, record: &AttemptRecord) {
         if let Some(tallies) = self.run.tallies_mut(attempt.target) {
             tallies.note_record(attempt, record);
@@ -199,16 +185,12 @@ impl Scheduler {
     }
 
     /// Whether the scheduler missed reports of an attempt, so that it must read the attempt's results from the ledger.
-    #[doc(hidden)]
-    #[must_use]
     pub fn lacks_reports(&self, attempt: AttemptId) -> bool {
         self.run.lacks_reports(attempt)
     }
 
     /// Whether specs of the attempt's group have skipped themselves before, so that the group is being retried on other
     /// clusters.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_skip_retry(&self, attempt: AttemptId) -> bool {
         self.run
             .group(attempt.target, attempt.group)
@@ -217,14 +199,11 @@ impl Scheduler {
 
     /// Whether the failed suite nodes of a process do not count, because Multibeam interrupted it or restarted the
     /// suite.
-    #[doc(hidden)]
-    #[must_use]
     pub fn ignores_suite_node_failures(&self, process: ProcessId) -> bool {
         self.run.ignores_node_failures(process)
     }
 
     /// Returns the notices since the last call.
-    #[doc(hidden)]
     pub fn take_notices(&mut self) -> Vec<SchedulerNotice> {
         for (&target, state) in &mut self.run.targets {
             let ended = state.ended_skip_retries.drain(..);
@@ -237,14 +216,11 @@ impl Scheduler {
 
     /// Whether a worker is shutting down. Such a worker ignores all orders except those that tear down its suite
     /// processes.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_worker_shutting_down(&self, worker: &WorkerId) -> bool {
         self.run.workers.get(worker).is_some_and(|worker| worker.is_shutting_down)
     }
 
     /// Records that a worker cannot prepare a target, so that skipped groups do not wait for it.
-    #[doc(hidden)]
     pub fn note_worker_refusal(&mut self, target: TargetId, worker: &WorkerId) {
         if let Some(worker) = self.run.workers.get_mut(worker) {
             worker.refused_targets.insert(target);
@@ -252,20 +228,16 @@ impl Scheduler {
     }
 
     /// Records a worker's finding about its cluster. It takes effect with the next input.
-    #[doc(hidden)]
     pub fn note_finding(&mut self, target: TargetId, cluster: ClusterId, finding: ClusterFinding) {
         self.run.note_finding(target, cluster, finding);
     }
 
     /// Kills the processes of workers that are shutting down. The orders are output with the next input.
-    #[doc(hidden)]
     pub fn cut_teardown_short(&mut self) {
         self.run.cut_teardown_short();
     }
 
     /// Whether a worker is deleting resources that a process left in a cluster.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_cleaning(&self, cluster: ClusterId) -> bool {
         let mut jobs =
             self.run.clusters.get(&cluster).into_iter().flat_map(|c| c.cleanups.values());
@@ -281,7 +253,6 @@ impl Scheduler {
 
     /// Handles a load sample from a worker with `processes: auto`, and appends the resulting outputs. The sample sets
     /// how many processes the worker can run. From the first sample on, the cluster's concurrency adapts to its load.
-    #[doc(hidden)]
     pub fn handle_load_sample(
         &mut self,
         now: Moment,
@@ -306,25 +277,21 @@ impl Scheduler {
     }
 
     /// When [`Input::Tick`] is due at the latest; `None` if no timer is pending.
-    #[must_use]
     pub fn next_deadline(&self) -> Option<Moment> {
         self.run.pass_schedule.due
     }
 
     /// Whether [`Output::RunEnded`] was emitted.
-    #[must_use]
     pub fn is_over(&self) -> bool {
         self.run.is_over
     }
 
     /// Whether a disruptive group runs on a cluster, so that its API server may be unavailable.
-    #[must_use]
     pub fn is_disrupted(&self, cluster: ClusterId) -> bool {
         self.run.is_disrupted(cluster)
     }
 
     /// Whether the run was cancelled.
-    #[must_use]
     pub fn is_cancelled(&self) -> bool {
         self.run.cancelled.is_some()
     }
@@ -336,7 +303,6 @@ impl Scheduler {
     }
 
     /// Whether a full pass is deferred until [`Scheduler::next_deadline`] or a later event.
-    #[must_use]
     pub fn has_deferred_pass(&self) -> bool {
         self.run.pass_schedule.is_deferred()
     }

@@ -192,10 +192,9 @@ pub struct Order {
     pub order: ProcessOrder,
 }
 
-/// A notification about cluster health or skipped groups. It is a separate type because [`Output`] cannot get another
-/// variant.
-#[doc(hidden)]
+/// A notification about cluster health or skipped groups. The caller handles it after the outputs of its step.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the variants explain their fields")]
 pub enum SchedulerNotice {
     /// A group with self-skipped specs will not be retried on any further cluster.
     SkipRetriesEnded { target: TargetId, group: GroupId },

@@ -5,8 +5,6 @@
 
 use std::time::Duration;
 
-// === health ===
-
 /// How many failed or lost groups in a row make a cluster suspect. One bug often fails two specs.
 pub(crate) const SUSPECT_STREAK: u32 = 3;
 /// How long a suspect cluster waits for a result from another cluster, which may be running a long spec.
@@ -29,8 +27,6 @@ pub(crate) const MAX_RECENT_RESULTS: usize = 256;
 /// How many different groups in a row a cluster must lose to be quarantined. Each may cost a whole `specTimeout`.
 pub(crate) const MIN_LOST_GROUPS: usize = 3;
 
-// === suite nodes ===
-
 /// A suite node (a set-up or teardown hook) counts as stalled after this many times the longest duration of its kind,
 /// plus [`STALL_MARGIN`]. Healthy clusters of one target differ by less.
 pub(crate) const STALL_FACTOR: u32 = 3;
@@ -40,8 +36,6 @@ pub(crate) const STALL_MARGIN: Duration = Duration::from_secs(15);
 pub(crate) const DEFAULT_STALL_LIMIT: Duration = Duration::from_secs(60);
 /// How long a worker may delay a process's exit while it probes the cluster's health after a failure.
 pub(crate) const MAX_PROBE_WAIT: Duration = Duration::from_secs(120);
-
-// === giving up ===
 
 /// How long a worker may take to prepare a target: twice what discovery may take.
 pub(crate) const PREPARE_TIMEOUT: Duration = Duration::from_secs(600);
@@ -55,8 +49,6 @@ pub(crate) const CLEANUP_TIMEOUT: Duration = Duration::from_secs(300);
 /// The time for the reports and the exit of an interrupted process, after its grace periods.
 pub(crate) const STOP_MARGIN: Duration = Duration::from_secs(30);
 
-// === placement ===
-
 /// How soon a decision to wait is rechecked if no event arrives, because the awaited work may be late.
 pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// A process that has not asked for its first group after this long is left out of estimates. It may never ask.
@@ -65,8 +57,6 @@ pub(crate) const MAX_EXPECTED_START_UP: Duration = Duration::from_secs(120);
 pub(crate) const MIN_TAKE_BACK_GAIN: Duration = Duration::from_millis(500);
 /// A queued group is too short to be worth moving if the rest of the run is this many times longer.
 pub(crate) const SHORT_GROUP_DIVISOR: u32 = 20;
-
-// === serial shares ===
 
 /// The minimum duration counted for a group, so that groups of unknown duration are divided by their number.
 pub(crate) const MIN_GROUP_TIME: Duration = Duration::from_millis(1);
@@ -90,8 +80,6 @@ pub(crate) const MIN_START_UPS_SAVED: u32 = 2;
 /// How long a process may take to notice a recall. Ginkgo asks every half second.
 pub(crate) const RECALL_DELAY: Duration = Duration::from_secs(2);
 
-// === processes: auto ===
-
 /// With `processes: auto`, enough processes start to finish all other groups within this fraction of the longest
 /// group's duration. The margin allows for underestimates.
 pub(crate) const FINISH_GOAL_FRACTION: f64 = 0.6;
@@ -107,8 +95,6 @@ pub(crate) const SMALL_NODE_PODS: u32 = 50;
 pub(crate) const MIN_HOST_BUSY_TIME: Duration = Duration::from_secs(60);
 /// How long a new group or process counts as busy. Even a spec that mostly waits first starts its pods.
 pub(crate) const RAMP_UP_TIME: Duration = Duration::from_secs(8);
-
-// === concurrency limits ===
 
 /// The thresholds of overload. Twice a threshold is severe; with all readings below half, the cluster is calm.
 /// Kubernetes' own objectives are 1 s for nearly all requests and 5 s for the start of a pod. Specs give up after 30 s
@@ -147,8 +133,6 @@ pub(crate) const TIMED_OUT_PERCENT: u32 = 20;
 pub(crate) const MIN_GROUPS_PER_PROCESS: u32 = 2;
 pub(crate) const MIN_GROUPS_TO_ADAPT: u32 = 4;
 
-// === pace ===
-
 /// The pace (the ratio of actual to expected time) starts at 1, as if groups of this total duration had finished on
 /// time. This keeps the first few short groups from dominating the pace.
 pub(crate) const PACE_PRIOR_WEIGHT: Duration = Duration::from_secs(60);
@@ -161,8 +145,6 @@ pub(crate) const NEIGHBOR_CLASS_RADIUS: u32 = 2;
 /// Only a pace below this value shortens the estimate for a running group. A milder speed-up may only mean that the
 /// quicker groups finished first.
 pub(crate) const MAX_SIGNIFICANT_PACE: f64 = 2.0 / 3.0;
-
-// === passes ===
 
 /// Up to this many processes, every scheduling pass is a full pass, which evaluates the whole state. That takes well
 /// under a millisecond.

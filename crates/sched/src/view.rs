@@ -44,12 +44,9 @@ pub struct ProcessView {
     pub stopping: bool,
 }
 
-// === impl Scheduler ===
-
 impl Scheduler {
     /// A snapshot of all processes. Returns `None` after a coordinator failover, until all workers have reported the
     /// state of their processes.
-    #[must_use]
     pub fn processes(&self, now: Moment) -> Option<Vec<ProcessView>> {
         let all_processes = || self.run.processes();
         if self.run.awaits_target_plans()
@@ -107,14 +104,11 @@ impl Scheduler {
     }
 
     /// How many times longer than expected the groups of a target take.
-    #[must_use]
     pub fn pace(&self, target: TargetId) -> f64 {
         self.run.duration_ratio(target)
     }
 
     /// The ratios of actual to expected duration for a target's groups, separately for short and long groups.
-    #[must_use]
-    #[doc(hidden)]
     pub fn duration_ratios(&self, target: TargetId, now: Moment) -> DurationRatios {
         let Some(state) = self.run.target(target) else { return DurationRatios::default() };
         // Finished groups are biased toward fast ones, so count running groups too, as on time. Skip overdue ones,
@@ -131,7 +125,6 @@ impl Scheduler {
     }
 
     /// The expected time and the weight of each parallel group of a target that waits for a process.
-    #[doc(hidden)]
     pub fn backlog(&self, target: TargetId) -> impl Iterator<Item = (Duration, f64)> {
         self.run.target(target).into_iter().flat_map(|state| {
             state.parallel_pool.ranks().map(|rank| (rank.expected.0, state.hints.weight(rank.id)))
@@ -139,8 +132,6 @@ impl Scheduler {
     }
 
     /// The longest expected remaining time of any parallel group of a target, running or waiting.
-    #[doc(hidden)]
-    #[must_use]
     pub fn longest_remaining_group_time(&self, target: TargetId, now: Moment) -> Duration {
         let processes =
             self.run.processes_of(target).filter(|(_, process)| !process.was_told_peers_exited());
@@ -152,8 +143,6 @@ impl Scheduler {
     }
 
     /// Whether any cluster of a target is close to its `processes: auto` concurrency limit.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_saturated(&self, target: TargetId) -> bool {
         self.run
             .sessions_of(target)
@@ -163,8 +152,6 @@ impl Scheduler {
     }
 
     /// Whether a cluster, or another one on its host, is overloaded.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_overloaded(&self, id: ClusterId) -> bool {
         let others = self.run.host_neighbors(id).map(|(_, cluster)| cluster);
         others
@@ -174,8 +161,6 @@ impl Scheduler {
 
     /// Estimates a cluster's CPU contention, as the number of running groups of unknown load per CPU. If there are any
     /// such groups, starting processes are counted too. The result is at least 1.
-    #[doc(hidden)]
-    #[must_use]
     pub fn cpu_contention(&self, id: ClusterId) -> f64 {
         let run = &self.run;
         let Some(capacity) = run.clusters.get(&id).and_then(|cluster| cluster.capacity) else {
@@ -196,7 +181,6 @@ impl Scheduler {
     }
 
     /// The unfinished targets whose specs have not been discovered yet.
-    #[doc(hidden)]
     pub fn unprepared_targets(&self) -> impl Iterator<Item = TargetId> {
         let open = self.run.targets.iter().filter(|(_, target)| target.ended.is_none());
         open.filter(|(_, target)| !target.prepared).map(|(id, _)| *id)

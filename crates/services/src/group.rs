@@ -15,9 +15,7 @@ use multibeam_runner::services::{connect, site};
 use multibeam_runner::{Error, Notices, Tls};
 use tonic::{Response, Status};
 
-#[doc(hidden)]
 pub use self::backups::SavedBackup;
-pub use crate::compat::group_names::*;
 
 /// How long to wait for a leader before a change fails.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -41,8 +39,6 @@ pub struct AggregatorGroup {
     endpoints: Endpoints,
 }
 
-// === impl AggregatorGroup ===
-
 impl AggregatorGroup {
     /// The group that has members at these URLs.
     ///
@@ -56,7 +52,6 @@ impl AggregatorGroup {
     ///
     /// # Errors
     /// As for [`Self::at`], and when the site has no aggregators.
-    #[doc(hidden)]
     pub async fn open(urls: &[String], tls: &Tls, caller: Role) -> Result<Self, Error> {
         match site::directory_from_endpoint(urls) {
             Some(site) => site::aggregators(site, tls, caller).await.map(Self::with_endpoints),
@@ -82,7 +77,6 @@ impl AggregatorGroup {
     ///
     /// # Errors
     /// When no member answers.
-    #[doc(hidden)]
     pub async fn possibly_stale_members(&self) -> Result<ListMembersResponse, Error> {
         Ok(self.replicas.try_call(|server| list_members(server, true)).await?.into_inner())
     }
@@ -158,7 +152,6 @@ impl AggregatorGroup {
     ///
     /// # Errors
     /// When the member is removed in the meantime, or the group has no leader.
-    #[doc(hidden)]
     pub async fn wait_until_voter(&self, node: u64, notices: &Notices) -> Result<(), Error> {
         let (mut last_matched, mut unanswered_polls) = (None, 0);
         loop {
@@ -209,8 +202,6 @@ impl AggregatorGroup {
 }
 
 /// Whether a member can have this address.
-#[doc(hidden)]
-#[must_use]
 pub fn is_member_url(address: &str) -> bool {
     ["https://", "http://"].iter().any(|scheme| address.starts_with(scheme))
 }
@@ -223,7 +214,6 @@ async fn list_members(
 }
 
 /// The error when a group has no leader.
-#[must_use]
 pub fn no_leader_error() -> Error {
     timeout_error(STATUS_TIMEOUT, None)
 }

@@ -2,7 +2,6 @@
 //! shutdown on a signal. See docs/operations.md and docs/reference/monitoring.md.
 
 pub mod aggregator;
-mod compat;
 pub mod coordinator;
 pub mod group;
 mod lifecycle;
@@ -10,5 +9,3 @@ mod pod_worker;
 pub mod worker;
 
 pub use lifecycle::{Addresses, install_signal_handlers};
-
-pub use crate::compat::root_names::*;

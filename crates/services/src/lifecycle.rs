@@ -97,8 +97,6 @@ pub(crate) enum ShutdownReason {
     Finished(Result<(), Error>),
 }
 
-// === impl ShutdownReason ===
-
 impl ShutdownReason {
     /// The service has failed. The error is reported now, before the log lines of the shutdown.
     pub(crate) fn failed(error: &dyn std::error::Error, notices: &Notices) -> Self {

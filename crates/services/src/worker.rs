@@ -89,7 +89,6 @@ pub async fn serve(settings: Settings, notices: &Notices) -> Result<(), Error> {
 ///
 /// # Errors
 /// As for [`serve`].
-#[doc(hidden)]
 pub async fn serve_with_registry(
     settings: Settings,
     registry: Option<&str>,

@@ -12,8 +12,6 @@
 
 use std::cmp::Reverse;
 
-pub use crate::compat::balance_names::*;
-
 /// How many processes a job is assumed to have. Its real number may depend on its machine.
 pub const PROCESSES: usize = 8;
 
@@ -41,7 +39,6 @@ struct Load {
 
 /// Returns the index of the assigned shard for each piece of work. The deadline starts just above a lower bound, and
 /// grows by 2% until an assignment meets it.
-#[must_use]
 pub fn assign_to_shards(work: &[Work], shard_count: usize) -> Vec<usize> {
     let shard_count = shard_count.max(1);
     let mut order: Vec<usize> = (0..work.len()).collect();

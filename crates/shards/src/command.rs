@@ -57,7 +57,6 @@ pub struct CommandAssessment {
 
 impl CommandRecord {
     /// An attempt that has just started.
-    #[must_use]
     pub fn new(id: String, key: String, shard: Option<Shard>, started: GoTime) -> Self {
         Self {
             id,
@@ -74,7 +73,6 @@ impl CommandRecord {
 
 impl LocatedCommandRecord {
     /// Wraps a record that was read from `path`.
-    #[must_use]
     pub fn new(record: CommandRecord, path: String, is_copy: bool) -> Self {
         Self { record, path, is_copy }
     }
@@ -95,7 +93,6 @@ impl LocatedCommandRecord {
 }
 
 /// Evaluates command records, counting the latest attempt of each command. `runs` has the ids of all available runs.
-#[must_use]
 pub fn assess_commands(
     mut commands: Vec<LocatedCommandRecord>,
     runs: &[String],

@@ -26,7 +26,6 @@ pub struct Division(Vec<Vec<String>>);
 impl Division {
     /// Divides the selected specs among `count` shards. `expected_duration` takes the full text of a spec. The order of
     /// the catalog makes no difference.
-    #[must_use]
     pub fn of(catalog: &Catalog, count: u32, expected_duration: impl Fn(&str) -> Duration) -> Self {
         let units = indivisible_units(catalog);
         let work = units.iter().map(|specs| {
@@ -53,8 +52,6 @@ impl Division {
     }
 
     /// Like [`Self::of`], for a suite whose specs at `locations` have changing names.
-    #[doc(hidden)]
-    #[must_use]
     pub fn with_changing_names(
         catalog: &Catalog,
         locations: &BTreeSet<String>,
@@ -82,8 +79,6 @@ impl Division {
     }
 
     /// The texts of the specs of a shard.
-    #[must_use]
-    #[doc(hidden)]
     pub fn specs_of_shard(&self, shard: Shard) -> &[String] {
         self.0.get(shard.number() as usize - 1).map_or(&[], Vec::as_slice)
     }
@@ -107,8 +102,6 @@ impl Division {
     }
 
     /// The catalog in which only the specs of one shard are selected.
-    #[must_use]
-    #[doc(hidden)]
     pub fn catalog_for_shard(&self, full_catalog: &Catalog, shard: Shard) -> Catalog {
         let shard_specs: BTreeSet<&String> = self.specs_of_shard(shard).iter().collect();
         let mut catalog = full_catalog.clone();
@@ -129,7 +122,6 @@ impl Division {
     ///
     /// # Errors
     /// If the report of the dry run is not as Ginkgo writes it.
-    #[doc(hidden)]
     pub fn admission_for_shard(
         &self,
         unsharded: &DiscoveryRecord,
@@ -157,8 +149,6 @@ impl Division {
 }
 
 /// The source locations of specs whose names differ between two listings of the same suite.
-#[doc(hidden)]
-#[must_use]
 pub fn changing_name_locations(first: &Catalog, second: &Catalog) -> BTreeSet<String> {
     let first_keys: BTreeSet<SpecKey> = first.specs.iter().map(Spec::key).collect();
     let renamed = second.specs.iter().filter(|spec| !first_keys.contains(&spec.key()));

@@ -10,9 +10,7 @@
 //! The crate opens no file and reads no clock. The same jobs, in any order, give the same run.
 
 pub mod balance;
-#[doc(hidden)]
 pub mod command;
-mod compat;
 mod division;
 pub mod merge;
 mod record;
@@ -22,13 +20,9 @@ mod shard;
 mod tests;
 
 pub use division::Division;
-#[doc(hidden)]
 pub use division::changing_name_locations;
 pub use record::{
     DivisionRecord, FORMAT, MERGED_JSON, MergeRecord, RecordError, SHARD_JSON, ShardRecord,
     TargetRecord,
 };
-#[allow(deprecated, reason = "a released name")]
-pub use shard::{MAX_SHARDS, MOST_SHARDS, SHARD_LABEL, Shard, ShardError};
-
-pub use crate::compat::root_names::*;
+pub use shard::{MAX_SHARDS, SHARD_LABEL, Shard, ShardError};

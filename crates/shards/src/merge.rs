@@ -9,24 +9,20 @@
 //! Any defect in the results is a *problem*: a message that makes its target incomplete. It is never an error, because
 //! the results of the other jobs are still useful.
 
-mod compat;
 mod grouping;
 mod invocation;
 mod job;
 mod join;
+mod stored;
 mod summary;
 mod validate;
 
-pub use compat::sort;
 pub use grouping::MergedTarget;
 pub use job::{Job, Part};
 pub use join::{JoinedReport, MergedEntry, join_reports};
 pub use summary::MergedSummary;
 pub use validate::Report;
-#[doc(hidden)]
 pub use {
     grouping::{drop_earlier_pipelines, group_into_targets},
     invocation::{Invocation, PER_ATTEMPT_FLAGS},
 };
-
-pub use crate::compat::merge_names::*;

@@ -21,7 +21,6 @@ pub const FORMAT: u32 = 1;
 /// The content of `shard.json`. It is written before the shard starts, so that even a killed job is identified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[serde(rename = "Record")]
 pub struct ShardRecord {
     /// [`FORMAT`].
     pub format: u32,
@@ -67,7 +66,6 @@ pub struct DivisionRecord {
 
 /// The content of `merged.json`, which marks a run that `merge` created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Merged")]
 pub struct MergeRecord {
     /// [`FORMAT`].
     pub format: u32,

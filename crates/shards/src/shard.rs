@@ -9,10 +9,6 @@ use serde::{Deserialize, Serialize};
 /// The maximum number of shards, which equals the job limit of a GitHub Actions matrix.
 pub const MAX_SHARDS: u32 = 256;
 
-/// The earlier name of [`MAX_SHARDS`].
-#[deprecated(note = "use `MAX_SHARDS`")]
-pub const MOST_SHARDS: u32 = MAX_SHARDS;
-
 /// The label that the targets of a shard have, so that its results are never taken for those of a whole run.
 pub const SHARD_LABEL: &str = multibeam_results::context::SHARD_LABEL;
 
@@ -38,27 +34,21 @@ impl Shard {
     }
 
     /// Reads the shard from a target's labels; `None` if the target is not sharded.
-    #[must_use]
-    #[doc(hidden)]
     pub fn from_labels(labels: &BTreeMap<String, String>) -> Option<Self> {
         labels.get(SHARD_LABEL)?.parse().ok()
     }
 
     /// The shard's number, from 1.
-    #[must_use]
     pub fn number(self) -> u32 {
         self.number
     }
 
     /// How many shards the run has.
-    #[must_use]
     pub fn count(self) -> u32 {
         self.count
     }
 
     /// Why the shard's results alone cannot be used for a certificate.
-    #[must_use]
-    #[doc(hidden)]
     pub fn not_certifiable_reason(self) -> String {
         format!("it is only shard {self} (hint: `multibeam merge` makes one run of all shards)")
     }

@@ -3,20 +3,16 @@
 //! A run has one stored [`Phase`], which [`observe_phase`] reads. Writing the run's files or opening its ledger
 //! requires the run's [`RunDirOwner`], which holds the lock. docs/internals/architecture.md has the state diagram.
 
-#[doc(hidden)]
-pub mod compat;
 mod host;
 mod owner;
 mod phase;
 mod store;
+mod stored;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use owner::RunDirOwner;
-#[doc(hidden)]
 pub use phase::{Activity, FinishingStep, Phase};
-#[doc(hidden)]
 pub use store::{
     OtherHost, is_liveness_observable, observe_phase, other_active_host, other_writing_host,
     was_executed_in,

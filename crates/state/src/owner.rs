@@ -10,7 +10,8 @@ use multibeam_files::create_private_dir;
 use multibeam_results::layout::RunDirectory;
 
 use crate::phase::{Activity, Phase};
-use crate::{compat, store};
+use crate::store;
+use crate::stored::infer_phase;
 
 /// How often to try for a lock that is taken.
 const CLAIM_INTERVAL: Duration = Duration::from_millis(25);
@@ -95,8 +96,7 @@ impl RunDirOwner {
             Some(Err(TryLockError::Error(_))) | None => None,
         };
         let stored = store::read_stored_phase(directory)?;
-        let phase =
-            stored.clone().map_or_else(|| compat::infer_phase(directory), Phase::after_owner_exit);
+        let phase = stored.clone().map_or_else(|| infer_phase(directory), Phase::after_owner_exit);
         if stores_phase && lock.is_some() && stored.as_ref() != Some(&phase) {
             // Update the stored phase: a stale active phase together with the new lock would make a dead run look
             // alive. Ignore errors, so that results stay readable on a full disk.
@@ -119,14 +119,12 @@ impl RunDirOwner {
     }
 
     /// An owner that takes no lock. For private temporary directories, and for the APIs of earlier releases.
-    #[must_use]
     pub fn unlocked(path: &Path) -> Self {
         Self::new(&RunDirectory::at(path), Phase::Ended, false, None)
     }
 
     /// Whether the lock is held. Without the lock, the ledger must not be opened, because opening it writes to its
     /// files.
-    #[must_use]
     pub fn has_lock(&self) -> bool {
         self.0.lock.is_some()
     }
@@ -137,19 +135,16 @@ impl RunDirOwner {
     }
 
     /// The directory.
-    #[must_use]
     pub fn directory(&self) -> &RunDirectory {
         &self.0.directory
     }
 
     /// The path of the directory.
-    #[must_use]
     pub fn path(&self) -> &Path {
         self.0.directory.path()
     }
 
     /// The phase of the run.
-    #[must_use]
     pub fn phase(&self) -> Phase {
         self.0.phase.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

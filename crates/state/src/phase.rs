@@ -60,13 +60,11 @@ pub enum FinishingStep {
 
 impl Phase {
     /// Whether a process works on the run.
-    #[must_use]
     pub fn is_active(&self) -> bool {
         matches!(self, Self::Active(_))
     }
 
     /// Whether the run has nothing left to do.
-    #[must_use]
     pub fn is_final(&self) -> bool {
         match self {
             Self::Prepared | Self::Active(_) | Self::Died(_) | Self::Stopped => false,

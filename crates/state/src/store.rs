@@ -10,9 +10,10 @@ use multibeam_results::layout::RunDirectory;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use crate::compat;
 use crate::host::Host;
+use crate::phase::Activity;
 use crate::phase::Phase;
+use crate::stored::infer_phase;
 
 /// The version of the file.
 const FORMAT: u32 = 1;
@@ -44,7 +45,6 @@ pub struct OtherHost {
 
 /// The other host on which the run was last active. `None` if there is none, or if the file lock already tells this
 /// host whether the run is alive.
-#[must_use]
 pub fn other_active_host(directory: &RunDirectory) -> Option<OtherHost> {
     let json = read_file(&path(directory), MAX_BYTES)?;
     let PhaseFile::<IgnoredAny> { lock, host, .. } = serde_json::from_slice(&json).ok()?;
@@ -54,13 +54,11 @@ pub fn other_active_host(directory: &RunDirectory) -> Option<OtherHost> {
 }
 
 /// The name of another host that may still be writing to this very directory.
-#[must_use]
 pub fn other_writing_host(directory: &RunDirectory) -> Option<String> {
     other_active_host(directory).filter(|host| host.has_same_files).map(|host| host.name)
 }
 
 /// The phase of the run in a directory. Without a readable `phase.json`, it is inferred from the other files.
-#[must_use]
 pub fn observe_phase(directory: &RunDirectory) -> Phase {
     let stored = || read_stored_phase(directory).ok().flatten();
     loop {
@@ -70,8 +68,8 @@ pub fn observe_phase(directory: &RunDirectory) -> Phase {
                 return phase;
             }
             Some(phase) => phase.after_owner_exit(),
-            None => compat::infer_activity(directory)
-                .map_or_else(|| compat::infer_phase(directory), Phase::Active),
+            None if is_locked(&directory.owner_lock_path()) => Phase::Active(Activity::Starting),
+            None => infer_phase(directory),
         };
         // Retry if an owner changed the phase between the two reads.
         if stored() == before {
@@ -107,7 +105,6 @@ pub(crate) fn write_phase(directory: &RunDirectory, phase: &Phase) -> io::Result
 
 /// Whether this host can tell if the run's process is alive. It cannot if the run is on another host, or if the
 /// directory is a copy that was made before the run ended.
-#[must_use]
 pub fn is_liveness_observable(directory: &RunDirectory) -> bool {
     // A different lock inode usually means a copy. But some network drives show each client different inodes, so a lock
     // that is visibly held counts as well.
@@ -148,7 +145,6 @@ fn path(directory: &RunDirectory) -> PathBuf {
 
 /// Whether a run was executed in this directory. A run that was merged, downloaded, or run on services has only result
 /// files.
-#[must_use]
 pub fn was_executed_in(directory: &RunDirectory) -> bool {
     [directory.owner_lock_path(), directory.ledger(), directory.prepared_config_path()]
         .iter()

@@ -7,18 +7,15 @@
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
-mod compat;
-#[doc(hidden)]
-pub mod internal;
+mod command_line;
 mod native;
 mod perform;
 mod request;
 pub mod translate;
 
+pub use command_line::run_command_line;
 pub use native::NativeCommand;
 pub use perform::{failed_specs, perform};
 pub use request::{
     Action, CurrentRunScope, ImagesTask, Request, ResultsMode, ResultsQuery, Tool, WaitOptions,
 };
-
-pub use crate::compat::root_names::*;

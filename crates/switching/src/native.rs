@@ -54,7 +54,6 @@ impl NativeCommand {
     }
 
     /// The complete argument list.
-    #[must_use]
     pub fn args(&self) -> Vec<String> {
         let dashes = (!self.suite_args.is_empty()).then(|| "--".to_owned());
         self.words.iter().cloned().chain(dashes).chain(self.suite_args.clone()).collect()

@@ -19,13 +19,14 @@ use multibeam_runner::run_file::clusters::{
 };
 use multibeam_runner::{Error, Notices};
 
-use crate::request::{Action, Request, Tool, Translation};
+use crate::request::{Action, Request, Tool};
 use child_process::{echo_and_run, print_escaped, print_verbatim};
 use current_run::CurrentRunLink;
 pub(crate) use current_run::forget_ended_run;
 
 /// Executes a request, and returns whether it succeeded. `version` is Multibeam's version. Child commands write to the
 /// standard streams. Dropping the future terminates them, but not a test run that has already started.
+/// Sonobuoy's commands name no run, so most actions apply to the cluster's current run: the one that was started last.
 ///
 /// # Errors
 /// When the request cannot be executed. A child command that has printed its own error gives `Ok(false)` instead.
@@ -35,19 +36,7 @@ pub async fn perform(
     out: &mut dyn Write,
     notices: &Notices,
 ) -> Result<bool, Error> {
-    perform_translation(Translation { request, deletion_wait: None }, version, out, notices).await
-}
-
-/// Like [`perform`], but also takes how long to wait for a deletion. Sonobuoy's commands name no run, so most actions
-/// apply to the cluster's current run: the one that was started last.
-pub(crate) async fn perform_translation(
-    translated: Translation,
-    version: &str,
-    out: &mut dyn Write,
-    notices: &Notices,
-) -> Result<bool, Error> {
-    let Translation { request: Request { action, place: scope, notes }, deletion_wait } =
-        translated;
+    let Request { action, place: scope, notes } = request;
     notes.iter().for_each(|note| notices.note(note));
     // The real tools take the default cluster, but this is usually a variable that is not set.
     if scope.kubeconfig.as_deref() == Some("") {
@@ -96,9 +85,9 @@ pub(crate) async fn perform_translation(
             runs::retrieve(&current_run().await?, &directory, filename, extract, out).await
         }
         Action::Results(query) => results::show(&query, out),
-        Action::Delete { all, dry_run: true } => delete::preview(&scope, all, notices).await,
-        Action::Delete { all, dry_run: false } => {
-            delete::delete(&scope, all, deletion_wait, out, notices).await
+        Action::Delete { all, dry_run: true, .. } => delete::preview(&scope, all, notices).await,
+        Action::Delete { all, dry_run: false, wait } => {
+            delete::delete(&scope, all, wait, out, notices).await
         }
         Action::Images { task, release, dry_run } => {
             images::run_task(task, release, dry_run, &scope, out, notices).await

@@ -25,14 +25,6 @@ pub struct Request {
     pub notes: Vec<String>,
 }
 
-/// A request, with settings that the public [`Request`] has no fields for.
-#[derive(Debug)]
-pub(crate) struct Translation {
-    pub(crate) request: Request,
-    /// How [`Action::Delete`] waits for the namespaces to be deleted.
-    pub(crate) deletion_wait: Option<WaitOptions>,
-}
-
 /// A tool, cluster, and namespace. Each such scope has at most one current run, which commands such as
 /// `sonobuoy status` refer to. The namespace is only a key: the run creates nothing in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,7 +62,7 @@ pub enum Action {
     /// Show what is in an archive.
     Results(ResultsQuery),
     /// End the current run and forget it. With `all`, also remove what any run has left in the cluster.
-    Delete { all: bool, dry_run: bool },
+    Delete { all: bool, dry_run: bool, wait: Option<WaitOptions> },
     /// Manage the images of a release, by default the cluster's release.
     Images { task: ImagesTask, release: Option<String>, dry_run: bool },
 }

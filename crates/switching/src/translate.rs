@@ -11,6 +11,5 @@ mod sonobuoy;
 mod sonobuoy_run;
 
 pub use hydrophone::hydrophone;
-pub(crate) use hydrophone::translate_hydrophone;
+pub(crate) use sonobuoy::scope_of_run;
 pub use sonobuoy::sonobuoy;
-pub(crate) use sonobuoy::{scope_of_run, translate_sonobuoy};

@@ -3,7 +3,6 @@
 use std::error::Error;
 
 /// An error and its causes in one line. A cause is left out when the text so far already has it.
-#[must_use]
 pub fn format_error_chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     for cause in std::iter::successors(error.source(), |cause| (*cause).source()) {

@@ -14,7 +14,6 @@
 use std::borrow::Cow;
 use std::io::{self, Write};
 
-pub use crate::compat::ci_names::*;
 use crate::mask::Mask;
 use crate::width::char_width;
 
@@ -23,7 +22,6 @@ const GROUP_PREFIXES: [&str; 4] = ["---", "+++", "~~~", "^^^"];
 const ESCAPE_SEQUENCES: [&str; 3] = ["]", "_", "[8mha:"];
 
 /// Escapes all CI commands except requests to mask a secret. An escaped mask request would print the secret.
-#[must_use]
 pub fn escape_ci_commands(text: &str) -> Cow<'_, str> {
     let lines = || text.split_inclusive(['\n', '\r']);
     if lines().all(|line| Mask::in_line(line).is_none()) {

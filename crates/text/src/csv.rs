@@ -8,7 +8,6 @@ const FORMULA_PREFIXES: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '�
 
 /// Whether a spreadsheet could run `cell` as a formula, so that [`line()`] prefixes it with [`TEXT_MARK`]. Signed
 /// numbers such as `-1` need no prefix.
-#[must_use]
 pub fn needs_mark(cell: &str) -> bool {
     let is_number = || cell.ends_with(|c: char| c.is_ascii_digit()) && cell.parse::<f64>().is_ok();
     cell.starts_with(['\t', '\r'])

@@ -54,7 +54,6 @@ pub enum Outcome {
 type Xml = Writer<Vec<u8>>;
 
 /// Renders a JUnit file. Characters that XML forbids are written as escape codes.
-#[must_use]
 pub fn write(suites: &[Suite]) -> String {
     let mut xml = Writer::new_with_indent(Vec::new(), b' ', 2);
     write_document(&mut xml, suites).expect("writing to memory does not fail");

@@ -18,18 +18,15 @@
 
 mod causes;
 pub mod ci;
-mod compat;
 pub mod csv;
-#[doc(hidden)]
-pub mod internal;
 pub mod junit;
 mod mask;
 pub mod release;
 mod safe;
+mod sentence;
 pub mod shell;
 mod table;
 mod url;
-#[doc(hidden)]
 pub mod version;
 mod width;
 mod words;
@@ -43,4 +40,6 @@ pub use url::ShownUrl;
 pub use width::{fit_middle, fit_to_width, pad, shorten, truncate_to_bytes, width};
 pub use words::{count, format_byte_size, join_with_and, plural};
 
-pub use crate::compat::root_names::*;
+pub use mask::masked_values;
+pub use sentence::{capitalize_first, root_cause, to_sentence};
+pub use url::percent_encode;

@@ -5,8 +5,6 @@ use std::str::FromStr;
 
 use serde::{Serialize, Serializer};
 
-pub use crate::compat::release_names::*;
-
 /// A minor release of Kubernetes, such as v1.36. Certification applies to a minor release, regardless of the patch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MinorRelease {
@@ -18,13 +16,11 @@ pub struct MinorRelease {
 
 impl MinorRelease {
     /// A minor release from its two numbers.
-    #[must_use]
     pub const fn new(major: u16, minor: u16) -> Self {
         Self { major, minor }
     }
 
     /// Reads `v1.36`, `1.36`, or a full version such as `v1.36.2-rc.1+abc`.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.strip_prefix('v').unwrap_or(text);
         let mut parts = text.splitn(3, '.');
@@ -36,7 +32,6 @@ impl MinorRelease {
     }
 
     /// Reads the name of a submission's directory: `v1.` and two digits, as the CNCF's bot expects.
-    #[must_use]
     pub fn of_directory(name: &str) -> Option<Self> {
         let digits = name.strip_prefix("v1.")?;
         (digits.len() == 2).then(|| parse_digits(digits))?.map(|minor| Self::new(1, minor))
@@ -45,8 +40,6 @@ impl MinorRelease {
     /// Parses the release and the product from a file's path in the CNCF's conformance repository, such as
     /// `v1.36/acme/e2e.log`. As in the CNCF's bot, the release is the first directory whose name ends in `v1.` and two
     /// digits, and the product is all directories below it.
-    #[must_use]
-    #[doc(hidden)]
     pub fn parse_submission_path(path: &str) -> Option<(Self, &str)> {
         let (directories, _) = path.rsplit_once('/')?;
         directories.match_indices('/').find_map(|(index, _)| {
@@ -58,7 +51,6 @@ impl MinorRelease {
 
     /// The release `count` minor versions earlier, saturating at minor version 0.
     #[must_use]
-    #[doc(hidden)]
     pub const fn earlier_by(self, count: u16) -> Self {
         Self { major: self.major, minor: self.minor.saturating_sub(count) }
     }
@@ -106,7 +98,6 @@ pub struct Release {
 
 impl Release {
     /// Reads the same texts as [`MinorRelease::parse`], and the patch release if there is one.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let minor = MinorRelease::parse(text)?;
         // `1.36.0-rc.1` has the patch release 0, and `1.36-rc.1` has none.
@@ -156,14 +147,11 @@ enum Stage {
 
 impl Tag {
     /// Parses a tag that has no vendor or build suffix.
-    #[must_use]
-    #[doc(hidden)]
     pub fn parse_exact(text: &str) -> Option<Self> {
         Self::parse_prefix(text).filter(|tag| tag.to_string() == text)
     }
 
     /// Whether this is a final release, rather than an alpha, beta, or release candidate.
-    #[must_use]
     pub fn is_final(self) -> bool {
         self.stage == Stage::Final
     }
@@ -204,7 +192,6 @@ impl fmt::Display for Tag {
 
 /// The upstream Kubernetes release that a version is based on. Vendor suffixes are dropped: `v1.33.4-gke.1234000` and
 /// `v1.33.4+k3s1` both give v1.33.4. Upstream pre-releases, such as v1.37.0-rc.1, are kept.
-#[must_use]
 pub fn upstream_release(git_version: &str) -> Option<String> {
     Tag::parse_prefix(git_version.trim()).map(|release| release.to_string())
 }

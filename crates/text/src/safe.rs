@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 
 /// Whether a character needs escaping: a control character, bidirectional mark, line separator, or invisible character.
-#[must_use]
 pub fn is_unsafe(c: char) -> bool {
     c.is_control()
         || matches!(c,
@@ -29,7 +28,6 @@ fn replace(text: &str, substitute: impl Fn(char) -> Option<&'static str>) -> Str
 
 /// The text on one line, for a terminal. Tabs become spaces, and line breaks become `⏎`. Other unsafe characters are
 /// written as their code, such as `\u{1b}`.
-#[must_use]
 pub fn sanitize_line(text: &str) -> String {
     replace(text, |c| match c {
         '\t' => Some("  "),
@@ -40,13 +38,11 @@ pub fn sanitize_line(text: &str) -> String {
 }
 
 /// Like [`sanitize_line`], but line breaks are kept.
-#[must_use]
 pub fn sanitize_lines(text: &str) -> String {
     text.split('\n').map(sanitize_line).collect::<Vec<_>>().join("\n")
 }
 
 /// Escapes text losslessly onto one line, with `\n`, `\r`, `\t`, `\0`, and Unicode escapes for other unsafe characters.
-#[must_use]
 pub fn escaped(text: &str) -> String {
     replace(text, |c| match c {
         '\t' => Some("\\t"),
@@ -59,7 +55,6 @@ pub fn escaped(text: &str) -> String {
 
 /// Replaces unsafe characters with Unicode escapes for use in HTML or XML, keeping line breaks and tabs. This does not
 /// escape markup such as `<`: the caller must do that.
-#[must_use]
 pub fn escape_unprintable(text: &str) -> Cow<'_, str> {
     let kept = |c| match c {
         '\t' => Some("\t"),
@@ -74,7 +69,6 @@ pub fn escape_unprintable(text: &str) -> Cow<'_, str> {
 }
 
 /// Removes the colours that Ginkgo puts into some messages. The rest of the text still has to be made safe.
-#[must_use]
 pub fn without_colours(text: &str) -> Cow<'_, str> {
     let Some((first, rest)) = text.split_once("\x1b[") else { return Cow::Borrowed(text) };
     let mut out = first.to_owned();

@@ -1,11 +1,9 @@
 //! Quotes the arguments of printed commands, so that users can paste them into a shell.
 
 use crate::ci;
-pub use crate::compat::shell_names::*;
 
 /// Quotes text as one shell word. Any CI workflow command in the text is split with `''`, so that
 /// [`ci::escape_ci_commands`] leaves the word unchanged.
-#[must_use]
 pub fn quote_word(text: &str) -> String {
     // Quoting can fail only for NUL bytes, which no command-line argument contains.
     let quote = |piece| shlex::Quoter::new().allow_nul(true).quote(piece).unwrap_or_default();
@@ -21,13 +19,11 @@ pub fn quote_word(text: &str) -> String {
 
 /// Appends a quoted value to a flag, or to a command that ends with a flag. A value that starts with a dash is joined
 /// with `=`, so that it is not parsed as a flag.
-#[must_use]
 pub fn flag_with_value(flag: &str, value: &str) -> String {
     format!("{flag}{}{}", if value.starts_with('-') { '=' } else { ' ' }, quote_word(value))
 }
 
 /// Quotes a command's last positional argument. If it starts with a dash, `--` precedes it.
-#[must_use]
 pub fn quote_positional(text: &str) -> String {
     format!("{}{}", if text.starts_with('-') { "-- " } else { "" }, quote_word(text))
 }

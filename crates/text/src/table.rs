@@ -18,24 +18,19 @@ pub struct Table {
     rows: Vec<Vec<String>>,
 }
 
-// === impl Column ===
-
 impl Column {
     /// A left-aligned column.
-    #[must_use]
     pub fn left(title: &str) -> Self {
         Self { align_right: Some(false), ..title.into() }
     }
 
     /// A right-aligned column.
-    #[must_use]
     pub fn right(title: &str) -> Self {
         Self { align_right: Some(true), ..title.into() }
     }
 
     /// Makes the column at least this wide.
     #[must_use]
-    #[doc(hidden)]
     pub fn min_width(self, min_width: usize) -> Self {
         Self { min_width, ..self }
     }
@@ -46,8 +41,6 @@ impl<T: AsRef<str>> From<T> for Column {
         Self { title: sanitize_line(title.as_ref()), align_right: None, min_width: 0 }
     }
 }
-
-// === impl Table ===
 
 impl Table {
     /// A table without rows.
@@ -65,7 +58,6 @@ impl Table {
 
     /// The header and rows as padded cells, for callers that colour single cells. Concatenating a row's cells gives its
     /// line.
-    #[must_use]
     pub fn cells(&self) -> Vec<Vec<String>> {
         let mut out = vec![Vec::new(); self.rows.len() + 1];
         for (index, column) in self.columns.iter().enumerate() {
@@ -85,7 +77,6 @@ impl Table {
     }
 
     /// The header and rows as lines, without trailing spaces.
-    #[must_use]
     pub fn lines(&self) -> Vec<String> {
         self.cells().iter().map(|row| row.concat().trim_end().to_owned()).collect()
     }

@@ -56,6 +56,15 @@ impl fmt::Display for ShownUrl<'_> {
     }
 }
 
+/// Percent-encodes all bytes but ASCII letters, digits, and those in `kept`.
+pub fn percent_encode(text: &str, kept: &[u8]) -> String {
+    let encode = |byte: u8| {
+        let is_plain = byte.is_ascii_alphanumeric() || kept.contains(&byte);
+        if is_plain { char::from(byte).to_string() } else { format!("%{byte:02X}") }
+    };
+    text.bytes().map(encode).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

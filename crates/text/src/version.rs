@@ -19,7 +19,6 @@ pub struct ClusterVersion {
 impl ClusterVersion {
     /// Creates a version. `emulated` is ignored unless it is older than `git_version`, because a server without
     /// emulation may report its own release as the emulated one.
-    #[must_use]
     pub fn new(git_version: &str, emulated: Option<MinorRelease>) -> Self {
         let emulated = emulated
             .filter(|minor| MinorRelease::parse(git_version).is_some_and(|actual| *minor < actual));
@@ -27,7 +26,6 @@ impl ClusterVersion {
     }
 
     /// Reads the text of a version.
-    #[must_use]
     pub fn parse(text: &str) -> Self {
         match text.rsplit_once(EMULATION_SEPARATOR) {
             Some((actual, emulated)) => Self::new(actual, MinorRelease::parse(emulated)),
@@ -36,39 +34,33 @@ impl ClusterVersion {
     }
 
     /// The version of the server's binary.
-    #[must_use]
     pub fn git_version(&self) -> &str {
         &self.git_version
     }
 
     /// The older release that the server acts as.
-    #[must_use]
     pub fn emulated(&self) -> Option<MinorRelease> {
         self.emulated
     }
 
     /// The release whose APIs the server has, if its version names one.
-    #[must_use]
     pub fn api_release(&self) -> Option<MinorRelease> {
         self.emulated.or_else(|| MinorRelease::parse(&self.git_version))
     }
 
     /// The tag of the suite for exactly this version. An emulated release has no patch number, and so no tag.
-    #[must_use]
     pub fn tag(&self) -> Option<Tag> {
         Tag::parse_exact(&upstream_release(&self.git_version)?).filter(|_| self.emulated.is_none())
     }
 
     /// The release of the suite that matches this version, determined without asking a registry. An emulated release
     /// has no patch number, so its `.0` release is used.
-    #[must_use]
     pub fn suite_release(&self) -> Option<String> {
         let first_patch = |minor| Release { minor, patch: Some(0) }.to_string();
         self.emulated.map(first_patch).or_else(|| upstream_release(&self.git_version))
     }
 
     /// Whether two versions differ in nothing but the vendor's build.
-    #[must_use]
     pub fn is_other_build_of(&self, other: &Self) -> bool {
         let release =
             |version: &Self| Some((upstream_release(&version.git_version)?, version.emulated));

@@ -15,13 +15,11 @@ pub(crate) fn char_width(c: char) -> usize {
 }
 
 /// The display width of escaped text, in columns.
-#[must_use]
 pub fn width(text: &str) -> usize {
     text.chars().map(char_width).sum()
 }
 
 /// Truncates escaped text to `max_width` columns, ending in `…` if it was cut.
-#[must_use]
 pub fn fit_to_width(text: &str, max_width: usize) -> String {
     // Limit the number of characters as well as the width, because a letter can carry thousands of zero-width combining
     // marks.
@@ -47,7 +45,6 @@ pub fn fit_to_width(text: &str, max_width: usize) -> String {
 }
 
 /// Like [`fit_to_width`], but cuts the middle, because the start and the end of a spec's name are the most informative.
-#[must_use]
 pub fn fit_middle(text: &str, max_width: usize) -> String {
     const MIN_WIDTH: usize = 16;
     if max_width < MIN_WIDTH || width(text) <= max_width {
@@ -70,7 +67,6 @@ pub fn fit_middle(text: &str, max_width: usize) -> String {
 }
 
 /// Truncates or pads escaped text to exactly `target_width` columns.
-#[must_use]
 pub fn pad(text: &str, target_width: usize) -> String {
     let mut out = fit_to_width(text, target_width);
     out.extend(std::iter::repeat_n(' ', target_width.saturating_sub(width(&out))));
@@ -78,7 +74,6 @@ pub fn pad(text: &str, target_width: usize) -> String {
 }
 
 /// The first `max_chars` characters of a text, and `…` if it has more.
-#[must_use]
 pub fn shorten(text: &str, max_chars: usize) -> Cow<'_, str> {
     match text.char_indices().nth(max_chars) {
         None => Cow::Borrowed(text),
@@ -87,7 +82,6 @@ pub fn shorten(text: &str, max_chars: usize) -> Cow<'_, str> {
 }
 
 /// The start of a text, up to a number of bytes.
-#[must_use]
 pub fn truncate_to_bytes(text: &str, bytes: usize) -> &str {
     &text[..text.floor_char_boundary(bytes)]
 }

@@ -3,20 +3,17 @@
 use std::fmt::Display;
 
 /// A number with its noun: `1 spec`, `2 specs`, `2 processes`.
-#[must_use]
 pub fn count(number: usize, noun: &str) -> String {
     let suffix = if noun.ends_with("ss") { "es" } else { "s" };
     format!("{number} {noun}{}", plural(number, "", suffix))
 }
 
 /// The word that fits a number, as in `plural(tests, "fails", "fail")`.
-#[must_use]
 pub fn plural<'a>(number: usize, singular: &'a str, plural_form: &'a str) -> &'a str {
     if number == 1 { singular } else { plural_form }
 }
 
 /// Joins words into an English list: `a`, `a and b`, `a, b, and c`.
-#[must_use]
 pub fn join_with_and(words: &[impl Display]) -> String {
     match words {
         [] => String::new(),
@@ -30,7 +27,6 @@ pub fn join_with_and(words: &[impl Display]) -> String {
 }
 
 /// Formats a size: `950 bytes`, `12 kB`, `3.4 MB`, `1.2 GB`.
-#[must_use]
 pub fn format_byte_size(bytes: u64) -> String {
     let tenths = |unit: u64, name| format!("{}.{} {name}", bytes / unit, bytes / (unit / 10) % 10);
     match bytes {

@@ -35,7 +35,6 @@ impl Validity {
 }
 
 /// The `notAfter` of the first certificate in a PEM text; `None` if none can be read.
-#[must_use]
 pub fn certificate_expiry(pem: &[u8]) -> Option<Timestamp> {
     validity(&CertificateDer::from_pem_slice(pem).ok()?).map(|validity| validity.until)
 }

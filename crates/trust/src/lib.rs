@@ -2,10 +2,7 @@
 //! accept must work here too, notably a self-signed CA certificate used as the server's own.
 
 mod certificate;
-mod compat;
 mod verifier;
 
 pub use certificate::certificate_expiry;
 pub use verifier::TrustListVerifier;
-
-pub use crate::compat::root_names::*;

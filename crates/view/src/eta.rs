@@ -11,7 +11,6 @@ use multibeam_model::status::{RunStatus, SessionStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::short_duration;
 
-pub use crate::compat::eta_names::*;
 use crate::time::elapsed_between;
 
 /// The low and high factors that turn the uncertain part of an estimate into a range.
@@ -28,8 +27,6 @@ const ON_TIME_RATIO: std::ops::Range<f64> = 0.9..1.1;
 
 /// The remaining time of `targets`, such as `about 4m10s`, `3m00s to 5m45s`, `up to 50s`, `at least 2m00s`, or
 /// `unknown time`. `None` before they start, and after their last spec has finished.
-#[doc(hidden)]
-#[must_use]
 pub fn time_left_text(
     status: &RunStatus,
     targets: std::ops::Range<usize>,

@@ -11,7 +11,6 @@ use multibeam_runner::page::{ClusterBreakdown, KnownCause};
 use multibeam_text::{count, join_with_and, without_colours};
 
 use super::failures::{FailingSpec, failures_by_spec};
-pub use crate::compat::failed_names::*;
 use crate::style::{Line, Role};
 
 /// The maximum number of failures in the summary. The reports list all of them.
@@ -62,8 +61,6 @@ pub struct SpecFailureDetails {
     /// The command that runs only this spec again.
     pub again: String,
 }
-
-// === impl RunFailureDetails ===
 
 impl RunFailureDetails {
     /// Why a spec has failed in the first of its targets.

@@ -4,8 +4,6 @@ use multibeam_ginkgo::report::FailedProcess;
 use multibeam_model::outcome::SpecState;
 use multibeam_results::summary::Summary;
 
-pub use crate::compat::cut_short;
-
 /// A spec that failed in at least one target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FailingSpec<'a> {

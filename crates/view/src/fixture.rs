@@ -10,8 +10,6 @@ use multibeam_model::outcome::SpecState;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 
-pub use crate::compat::fixture_names::*;
-
 /// The start time of every scripted run. It is not a round number, to expose rounding errors.
 const START_NANOS: i64 = 1_767_225_600_123_456_789;
 
@@ -67,7 +65,6 @@ impl ScriptedRun {
     }
 
     /// Adds an event.
-    #[doc(hidden)]
     pub fn push_event(&mut self, kind: EventKind) -> &mut Self {
         self.events.push(Event { at: at(self.now), what: kind });
         self

@@ -44,8 +44,6 @@ pub struct JobView<'a> {
 }
 
 /// The summary in Markdown, with sections on flakes and known failures.
-#[doc(hidden)]
-#[must_use]
 pub fn job_summary_markdown(
     run: &RunJson,
     summary: &Summary<'_>,
@@ -95,8 +93,6 @@ pub fn job_summary_markdown(
 
 /// Workflow commands that annotate the job with its failures, known failures last. The annotations are errors, or
 /// warnings if the job passes.
-#[doc(hidden)]
-#[must_use]
 pub fn job_annotations(
     run: &RunJson,
     summary: &Summary<'_>,

@@ -13,8 +13,6 @@ use self::phrases::unresponsive_workers;
 use self::target::ProgressTable;
 use super::narrator::{queue_wait_text, resumed_suffix, verdict_role};
 use super::summary::{conclusion_lines, not_run_cause_lines, warning_lines};
-pub use crate::compat::layout_names::*;
-pub use crate::compat::{render, status_text};
 use crate::style::{Line, Role, Style};
 use crate::time::elapsed_between;
 
@@ -24,8 +22,6 @@ const RESERVED_SPEC_ROWS: usize = 6;
 
 /// The state of the run in at most `height` lines of at most `width` columns. Without enough room, the least
 /// important parts are left out first: running specs, clusters, targets that have ended.
-#[doc(hidden)]
-#[must_use]
 pub fn render_live_view(
     summary: &Summary<'_>,
     now: Timestamp,
@@ -40,8 +36,6 @@ pub fn render_live_view(
 
 /// The state of the run for `multibeam status`, without a height limit. Unlike [`render_live_view`], this adds why specs were not
 /// run, the warnings, and whether the job passes.
-#[doc(hidden)]
-#[must_use]
 pub fn render_full_status(
     summary: &Summary<'_>,
     now: Timestamp,

@@ -13,7 +13,6 @@
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 mod clusters;
-mod compat;
 pub mod eta;
 pub mod failed;
 pub mod failures;
@@ -32,5 +31,3 @@ mod triage;
 pub use shorten::shorten_keeping_distinct;
 pub use style::{Line, Role, Style, paint_table};
 pub use time::{elapsed_between, format_elapsed};
-
-pub use crate::compat::root_names::*;

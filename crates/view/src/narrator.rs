@@ -12,7 +12,6 @@ use multibeam_pages::{precise_duration, short_duration};
 use multibeam_results::summary::{Interruption, SpecResultCounts};
 use multibeam_text::{count, without_colours};
 
-pub use crate::compat::narrator_names::*;
 use crate::style::Role;
 use crate::time::elapsed_between;
 
@@ -53,7 +52,6 @@ pub struct Narrator {
 
 impl Narrator {
     /// The notes about an event. `status` must already reflect the event.
-    #[doc(hidden)]
     pub fn notes_for(&mut self, status: &RunStatus, event: &Event) -> Vec<Note> {
         for (id, session) in &status.sessions {
             self.sessions.entry(*id).or_insert((session.target, session.cluster));
@@ -85,8 +83,6 @@ impl Narrator {
     }
 
     /// Notes on the clusters that were already unavailable, or that the run had abandoned, when the user attached.
-    #[doc(hidden)]
-    #[must_use]
     pub fn catch_up_notes(&self, status: &RunStatus) -> Vec<Note> {
         let clusters = (0..).map(ClusterId).zip(&status.clusters);
         let events = clusters.flat_map(|(cluster, current)| {
@@ -105,7 +101,6 @@ impl Narrator {
     }
 
     /// Notes on the warnings that a run had before the user attached or reconnected. They may say what it waits for.
-    #[doc(hidden)]
     pub fn unseen_warnings(&mut self, status: &RunStatus) -> Vec<Note> {
         let mut unseen = status.warnings.clone();
         unseen.retain(|message| status.verdict.is_none() && self.warnings.insert(message.clone()));

@@ -17,7 +17,6 @@ impl Style {
 
     /// The style for a stream. Without an explicit `choice`, colours are used on a terminal unless `NO_COLOR` or
     /// `TERM=dumb` is set.
-    #[must_use]
     pub fn new(choice: impl Into<Option<bool>>, is_terminal: bool) -> Self {
         let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         let dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");
@@ -83,13 +82,11 @@ impl Line {
     }
 
     /// A line with a single span.
-    #[doc(hidden)]
     pub fn styled(role: Role, text: &str) -> Self {
         Self::new().with(role, text)
     }
 
     /// Returns the line with a span appended.
-    #[doc(hidden)]
     #[must_use]
     pub fn with(mut self, role: Role, text: &str) -> Self {
         self.push(role, text);
@@ -135,7 +132,6 @@ impl Line {
     }
 
     /// Appends `right`, right-aligned in a line of `max_width` columns. If both do not fit, `right` is omitted.
-    #[doc(hidden)]
     pub fn append_right_aligned(mut self, right: Self, max_width: usize) -> Self {
         let (left_width, right_width) = (self.width(), right.width());
         if left_width + 2 + right_width <= max_width {

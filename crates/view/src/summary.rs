@@ -12,7 +12,6 @@ use multibeam_text::{count, fit_to_width, sanitize_line};
 
 use super::failed::{RunFailureDetails, known_cause_lines, push_failures};
 use super::narrator::{resumed_suffix, verdict_role};
-pub use crate::compat::{causes, full_summary, summary, warnings};
 use crate::shorten::shorten_keeping_distinct;
 use crate::style::{Line, Role, Style};
 
@@ -20,8 +19,6 @@ const MAX_NAME_WIDTH: usize = 40;
 
 /// Renders the summary: tables of the targets and clusters, the failures by spec, the warnings, flakes and known
 /// failures, and the path of the results.
-#[doc(hidden)]
-#[must_use]
 pub fn render_summary(
     summary: &Summary<'_>,
     details: &RunFailureDetails,
@@ -70,8 +67,6 @@ pub(crate) fn conclusion_lines(summary: &Summary<'_>) -> Vec<Line> {
 
 /// Lines for the run's warnings, and for workers that the coordinator refused to use for a target. Each reason for a
 /// refusal is listed once. A reason that [`not_run_cause_lines`] already shows is omitted.
-#[doc(hidden)]
-#[must_use]
 pub fn warning_lines(summary: &Summary<'_>) -> Vec<Line> {
     let mut warnings = summary.status.warnings.clone();
     for (target, target_summary) in summary.status.targets.iter().zip(&summary.targets) {
@@ -156,8 +151,6 @@ fn estimate_lines(summary: &Summary<'_>) -> Vec<Line> {
 }
 
 /// Why specs were not run.
-#[doc(hidden)]
-#[must_use]
 pub fn not_run_cause_lines(summary: &Summary<'_>) -> Vec<Line> {
     let mut by_cause: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (target, target_summary) in summary.status.targets.iter().zip(&summary.targets) {

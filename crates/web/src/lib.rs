@@ -6,7 +6,6 @@
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 mod access;
-mod compat;
 mod grid;
 mod log;
 pub mod pages;
@@ -17,9 +16,6 @@ mod source;
 mod updates;
 mod website;
 
-#[doc(hidden)]
 pub use response::error_page;
 pub use server::{WebServer, serve_during};
 pub use source::WebDataSource;
-
-pub use crate::compat::root_names::*;

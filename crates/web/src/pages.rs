@@ -13,5 +13,3 @@ mod tests;
 pub use addresses::PageUrls;
 pub use document::LiveDocument;
 pub(crate) use document::{error_html, with_menu};
-
-pub use crate::compat::pages_names::*;

@@ -34,7 +34,6 @@ impl IntoResponse for HandlerError {
 }
 
 /// The response to a failed request: 404 for invalid input, otherwise 503 with an automatic reload.
-#[doc(hidden)]
 pub fn error_page(kind: ErrorKind, reason: &str) -> Response {
     let text = |headline| Html(error_html(headline, reason));
     if kind == ErrorKind::Input {

@@ -53,7 +53,6 @@ impl WebServer {
     ///
     /// # Errors
     /// When `address` is not a loopback address.
-    #[doc(hidden)]
     pub fn require_loopback(address: SocketAddr) -> Result<(), Error> {
         if address.ip().to_canonical().is_loopback() {
             return Ok(());

@@ -1,8 +1,6 @@
 //! The audit webhook: an HTTP server to which API servers post lists of audit events. The events show which API
 //! endpoints the tests cover. The webhook serves no data.
 
-mod compat;
-
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
@@ -26,8 +24,6 @@ use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio_stream::StreamExt as _;
-
-pub use crate::compat::root_names::*;
 
 /// The size limit for one posted list of events. For comparison, 400 events without request bodies take half a
 /// megabyte.
@@ -101,8 +97,6 @@ struct RequestHandler {
     warning: Once,
     warn: Box<dyn Fn(&str) + Send + Sync>,
 }
-
-// === impl Webhook ===
 
 impl Webhook {
     /// Starts listening. `warn` is called for the first rejected request.
@@ -186,8 +180,6 @@ async fn serve(mut incoming: Incoming, handler: Arc<RequestHandler>) {
         });
     }
 }
-
-// === impl RequestHandler ===
 
 impl RequestHandler {
     async fn respond(

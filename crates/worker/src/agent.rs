@@ -55,22 +55,17 @@ use multibeam_rt::tasks::TaskGroup;
 use tokio::sync::{mpsc, oneshot, watch};
 
 pub use cluster::{InvalidKubeconfig, ReadinessCheckConfig, check_kubeconfig};
-#[doc(hidden)]
 pub use ledger_upload::monitor_ledger;
 use link::{CoordinatorLink, LinkEvent};
 pub use multibeam_kubernetes::Server;
-#[doc(hidden)]
 pub use nodes::user_node_flags;
 pub use prepare::{UnusableSuite, check_binary, discover_suite, has_no_specs, try_discover_suite};
 pub use rejoin::serve_and_rejoin;
-#[doc(hidden)]
 pub use rejoin::serve_with_setup;
 use runs::ActiveRuns;
-#[doc(hidden)]
 pub use setup::TargetSetup;
 use start_queue::StartQueue;
 
-pub use crate::compat::agent_names::*;
 use crate::host_load::{DEFAULT_PROCESSES, HostLoad};
 use crate::memory::MemoryWatch;
 use crate::metrics::WorkerMetrics;
@@ -156,7 +151,6 @@ pub struct Agent {
 
 impl HostLimits {
     /// The limits for this host.
-    #[must_use]
     pub fn of_this_host() -> Self {
         let memory = MemoryWatch::for_current_process();
         Self {
@@ -171,7 +165,6 @@ impl HostLimits {
 
 impl Agent {
     /// Creates a worker that connects to these coordinator and aggregator endpoints.
-    #[must_use]
     pub fn new(config: AgentConfig, coordinator: Endpoints, aggregator: Endpoints) -> Self {
         Self::with_setup(config, None, coordinator, Replicas::new("aggregator", aggregator))
     }

@@ -27,7 +27,6 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::future::OptionFuture;
 use multibeam_ginkgo::argv::SuiteOptions;
-#[doc(hidden)]
 pub use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::catalog::{Catalog, CatalogInputs};
 use multibeam_ginkgo::dryrun::DryRun;
@@ -36,18 +35,16 @@ use multibeam_ginkgo::probe::ProbeOutcome;
 use multibeam_ginkgo::serial::AdjacentSpecPairs;
 use multibeam_ginkgo::version::Version;
 use multibeam_model::secrets::INHERITED_SECRETS;
-use multibeam_model::secrets::internal::RedactionContext;
+use multibeam_model::secrets::RedactionContext;
 use multibeam_model::secrets::{InheritedSecrets, Redactor, redact_arguments};
 
 pub(crate) use self::binary::BinaryTraits;
 pub use self::binary::{Binary, check_executable, inspect, inspect_blocking};
-#[doc(hidden)]
 pub use self::binary::{file_contains_strings, may_fail_in_test_main, tolerates_unknown_flags};
 use self::discoverer::Discoverer;
 pub use self::error::DiscoverError;
 pub(crate) use self::reuse::{invalidate_cache, is_catalog_reusable};
 pub(crate) use self::sharing::share_with_workers;
-pub use crate::compat::discover_names::*;
 use crate::suite::process::GuardProgram;
 
 /// The dry run of a suite takes seconds. If it takes longer than this, the suite hangs.

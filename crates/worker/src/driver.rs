@@ -60,8 +60,6 @@ use serial::SerialGroups;
 pub(crate) use shutdown::TeardownPermission;
 pub use suite_map::{ExpectedSpec, SuiteMap};
 
-pub use crate::compat::driver_names::*;
-
 /// A request whose answer depends on something in progress. `done` is the event to emit once the report is durable.
 #[derive(Debug)]
 enum PendingRequest {
@@ -121,8 +119,6 @@ pub struct Driver {
     teardown: TeardownPermission,
     /// Ginkgo's progress report for the node that was interrupted.
     progress_at_interrupt: Option<ProgressReport>,
-    /// Whether the ledger may be of an earlier release, which knows no provisional reports.
-    pub(crate) may_have_old_ledger: bool,
     /// Whether any spec or suite node has failed, even if the failure does not count toward the result.
     has_failure: bool,
     /// The result that the process posted to `/suite-did-end`.
@@ -154,7 +150,6 @@ pub struct Driver {
 impl Driver {
     /// Creates the driver of a process that is about to start. `cluster` is the name of the cluster, or `None` if the
     /// suite uses no cluster. Specs that fail while the cluster is unreachable do not count as failed.
-    #[must_use]
     pub fn new(process: ProcessId, map: Arc<SuiteMap>, cluster: Option<String>) -> Self {
         Self {
             process,
@@ -177,7 +172,6 @@ impl Driver {
             is_being_killed: false,
             teardown: TeardownPermission::Denied,
             progress_at_interrupt: None,
-            may_have_old_ledger: false,
             has_failure: false,
             suite_end: None,
             has_mismatch: false,

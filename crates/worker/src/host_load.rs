@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use multibeam_model::load::MAX_PROCESSES;
 use nix::time::{ClockId, clock_gettime};
 
-pub use crate::compat::host_load_names::*;
 use crate::memory::MemoryWatch;
 
 /// The memory that a suite process is assumed to need, unless the running processes use more on average. It covers
@@ -38,7 +37,6 @@ pub(crate) struct HostLoad {
 }
 
 /// How many suite processes each of `workers` workers could start on this host now.
-#[must_use]
 pub fn max_processes_per_worker(workers: u32) -> u32 {
     HostLoad { worker_count: workers.into(), ..HostLoad::new(MemoryWatch::for_current_process()) }
         .max_processes()

@@ -6,7 +6,6 @@
 
 pub mod agent;
 mod blocking;
-mod compat;
 pub mod discover;
 pub mod driver;
 pub mod guard;
@@ -18,11 +17,7 @@ pub mod retention;
 pub mod spool;
 pub mod suite;
 
-/// Items that `multibeam ginkgo` needs to run suites without a worker. They may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::guard::tree::parent_pids;
-    pub use crate::suite::crash_output::{StderrPipe, shorten_crash_output, split_at_crash};
-    pub use crate::suite::progress::progress_reports;
-    pub use crate::suite::rpc::RpcConnection;
-}
+pub use guard::tree::parent_pids;
+pub use suite::crash_output::{StderrPipe, shorten_crash_output, split_at_crash};
+pub use suite::progress::progress_reports;
+pub use suite::rpc::RpcConnection;

@@ -63,8 +63,6 @@ pub(crate) fn oom_kills_whole_cgroup() -> bool {
     MemoryCgroup::for_current_process().is_some()
 }
 
-// === impl MemoryWatch ===
-
 impl MemoryWatch {
     pub(crate) fn for_current_process() -> Self {
         Self::from_cgroup(MemoryCgroup::for_current_process())
@@ -149,8 +147,6 @@ impl MemoryWatch {
         self.processes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
-
-// === impl WatchedProcess ===
 
 impl WatchedProcess {
     /// Waits until the process has to be killed, and returns the reason. Must not be called again after that.

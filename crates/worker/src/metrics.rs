@@ -15,7 +15,6 @@ use prometheus_client::registry::{Registry, Unit};
 
 use tokio::sync::watch;
 
-pub use crate::compat::metrics_names::*;
 use crate::guard::clock::BootMillis;
 
 /// The file with the output of a suite process, in the directory of that process.
@@ -50,8 +49,6 @@ pub enum CoordinatorConnection {
 
 impl WorkerMetrics {
     /// Subscribes to the state of the coordinator connection.
-    #[must_use]
-    #[doc(hidden)]
     pub fn watch_coordinator(&self) -> watch::Receiver<CoordinatorConnection> {
         self.coordinator.subscribe()
     }

@@ -8,8 +8,6 @@ use std::time::{Duration, SystemTime};
 
 use multibeam_model::RunId;
 
-pub use crate::compat::retention_names::*;
-
 /// Output that was written within this time is always kept. It may belong to an active run that a freshly restarted
 /// worker has not been told about yet.
 const MIN_AGE: Duration = Duration::from_secs(60 * 60);

@@ -9,8 +9,6 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-pub use crate::compat::spool_names::*;
-
 /// How many bytes are kept from the end of the output.
 pub const TAIL: usize = 64 * 1024;
 

@@ -5,7 +5,6 @@ use multibeam_model::status::RunStatus;
 use serde_json::Value;
 
 /// Computes the last status from what `run --json`, `attach --json`, or `status --watch --json` printed.
-#[must_use]
 pub fn fold(printed: &str) -> RunStatus {
     let mut status = RunStatus::default();
     for line in printed.lines() {

@@ -40,7 +40,6 @@ pub struct Case {
 
 impl Junit {
     /// Reads a file. Panics unless it is well-formed.
-    #[must_use]
     pub fn read(path: &Path) -> Self {
         let text = std::fs::read_to_string(path);
         let text = text.unwrap_or_else(|error| panic!("{}: {error}", path.display()));
@@ -60,7 +59,6 @@ impl Junit {
     }
 
     /// The case whose name contains this text. Panics unless there is exactly one.
-    #[must_use]
     pub fn case(&self, text: &str) -> &Case {
         let matching: Vec<_> = self.cases.iter().filter(|case| case.name.contains(text)).collect();
         assert_eq!(matching.len(), 1, "cases with {text:?}: {:?}", matching);

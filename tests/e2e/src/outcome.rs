@@ -31,7 +31,6 @@ pub struct Outcome {
 
 impl Outcome {
     /// The outcome in a report.
-    #[must_use]
     pub fn from_spec(spec: &SpecLine) -> Self {
         let additional = spec.additional_failures.as_array().into_iter().flatten();
         let message = |failure: &serde_json::Value| failure["Message"].as_str().map(str::to_owned);
@@ -46,7 +45,6 @@ impl Outcome {
     }
 
     /// The outcomes of all specs of a report.
-    #[must_use]
     pub fn all(report: &Report) -> Vec<Self> {
         report.specs().map(Self::from_spec).collect()
     }

@@ -15,7 +15,6 @@ use nix::unistd::Pid;
 use crate::{WAIT_TIMEOUT, wait_for};
 
 /// The path of the binary under test, which cargo builds for this package, or the value of `MULTIBEAM_BIN`.
-#[must_use]
 pub fn path() -> PathBuf {
     if let Some(path) = std::env::var_os("MULTIBEAM_BIN") {
         return path.into();
@@ -115,14 +114,12 @@ impl Stream {
 
 impl Program {
     /// Starts a program.
-    #[must_use]
     pub fn start(mut command: Command) -> Self {
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         Self::spawn(command)
     }
 
     /// Starts a program whose standard output and error are not captured, but go to a file or a pipe.
-    #[must_use]
     pub fn start_into(mut command: Command, output: impl AsFd) -> Self {
         let copy = || output.as_fd().try_clone_to_owned().unwrap();
         command.stdout(copy()).stderr(copy());
@@ -137,7 +134,6 @@ impl Program {
     }
 
     /// Its process id.
-    #[must_use]
     pub fn pid(&self) -> i32 {
         i32::try_from(self.child.id()).unwrap()
     }
@@ -160,13 +156,11 @@ impl Program {
     }
 
     /// What it has written to standard output so far.
-    #[must_use]
     pub fn stdout(&self) -> String {
         self.stdout.so_far()
     }
 
     /// What it has written to standard error so far.
-    #[must_use]
     pub fn stderr(&self) -> String {
         self.stderr.so_far()
     }
@@ -185,7 +179,6 @@ impl Program {
     }
 
     /// Waits for the process to exit.
-    #[must_use]
     pub fn wait(mut self) -> ProgramOutput {
         let started = Instant::now();
         let status = loop {
@@ -232,7 +225,6 @@ fn tail(text: &str) -> String {
 
 impl ProgramOutput {
     /// Its exit status, or 128 plus the signal's number if a signal ended it.
-    #[must_use]
     pub fn code(&self) -> i32 {
         self.status.code().or_else(|| Some(128 + self.status.signal()?)).unwrap()
     }

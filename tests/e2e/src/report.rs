@@ -62,7 +62,6 @@ struct Location {
 
 impl Report {
     /// Reads a file with exactly one report.
-    #[must_use]
     pub fn read(path: &Path) -> Self {
         let text =
             std::fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
@@ -78,13 +77,11 @@ impl Report {
     }
 
     /// How many specs are in a state.
-    #[must_use]
     pub fn count(&self, state: &str) -> usize {
         self.specs().filter(|spec| spec.state == state).count()
     }
 
     /// The spec whose full text contains this text. Panics unless there is exactly one.
-    #[must_use]
     pub fn spec(&self, text: &str) -> &SpecLine {
         let matching: Vec<_> = self.specs().filter(|spec| spec.text().contains(text)).collect();
         assert_eq!(matching.len(), 1, "specs with {text:?}: {:?}", matching);
@@ -94,19 +91,16 @@ impl Report {
 
 impl SpecLine {
     /// Whether it is a spec, and not a suite node.
-    #[must_use]
     pub fn is_spec(&self) -> bool {
         self.leaf_node_type == "It"
     }
 
     /// The node type, such as `SynchronizedBeforeSuite`.
-    #[must_use]
     pub fn node(&self) -> &str {
         &self.leaf_node_type
     }
 
     /// The full text.
-    #[must_use]
     pub fn text(&self) -> String {
         let containers = self.container_hierarchy_texts.iter().flatten();
         let parts: Vec<&str> = containers
@@ -118,19 +112,16 @@ impl SpecLine {
     }
 
     /// The text of the spec itself, without that of its containers.
-    #[must_use]
     pub fn leaf(&self) -> &str {
         &self.leaf_node_text
     }
 
     /// `file:line` of its leaf, as in a trace.
-    #[must_use]
     pub fn location(&self) -> String {
         format!("{}:{}", self.leaf_node_location.file_name, self.leaf_node_location.line_number)
     }
 
     /// The message of the failure; empty if there is none.
-    #[must_use]
     pub fn message(&self) -> &str {
         self.failure["Message"].as_str().unwrap_or_default()
     }

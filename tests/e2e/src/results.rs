@@ -15,25 +15,21 @@ pub struct Results {
 
 impl Results {
     /// The results in a directory.
-    #[must_use]
     pub fn at(path: PathBuf) -> Self {
         Self { path }
     }
 
     /// The path of the directory.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
     /// The run's name.
-    #[must_use]
     pub fn run(&self) -> String {
         self.path.file_name().unwrap().to_string_lossy().into_owned()
     }
 
     /// Reads a file.
-    #[must_use]
     pub fn read(&self, file: &str) -> String {
         let path = self.path.join(file);
         let text = std::fs::read(&path);
@@ -42,7 +38,6 @@ impl Results {
     }
 
     /// The summary in run.json.
-    #[must_use]
     pub fn summary(&self) -> Value {
         serde_json::from_str(&self.read("run.json")).unwrap()
     }
@@ -56,7 +51,6 @@ impl Results {
     }
 
     /// A target's part of the summary.
-    #[must_use]
     pub fn target(&self, name: &str) -> Value {
         let summary = self.summary();
         let targets = summary["targets"].as_array().unwrap();
@@ -65,25 +59,21 @@ impl Results {
     }
 
     /// The directory of a target's files.
-    #[must_use]
     pub fn target_dir(&self, name: &str) -> PathBuf {
         self.path.join(self.target(name)["dir"].as_str().unwrap())
     }
 
     /// A target's report.json.
-    #[must_use]
     pub fn report(&self, target: &str) -> Report {
         Report::read(&self.target_dir(target).join("report.json"))
     }
 
     /// A target's junit_01.xml.
-    #[must_use]
     pub fn junit(&self, target: &str) -> Junit {
         Junit::read(&self.target_dir(target).join("junit_01.xml"))
     }
 
     /// A target's e2e.log. It may contain invalid UTF-8 from the suite.
-    #[must_use]
     pub fn log(&self, target: &str) -> String {
         let log = std::fs::read(self.target_dir(target).join("e2e.log")).unwrap();
         String::from_utf8_lossy(&log).into_owned()

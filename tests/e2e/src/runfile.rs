@@ -9,14 +9,12 @@ use serde_json::{Value, json};
 pub struct RunFile(Value);
 
 /// A run of the zoo of a Ginkgo version.
-#[must_use]
 pub fn zoo(version: &str) -> RunFile {
     RunFile::new(&crate::suites::zoo(version))
 }
 
 impl RunFile {
     /// A run of a suite, without any target yet. It is not certified, because the zoo has a flaky part.
-    #[must_use]
     pub fn new(binary: &Path) -> Self {
         Self(json!({
             "apiVersion": "multibeam.dev/v1",
@@ -70,7 +68,6 @@ impl RunFile {
     }
 
     /// The names of all its clusters.
-    #[must_use]
     pub fn clusters(&self) -> Vec<String> {
         let targets = self.0["targets"].as_array().unwrap().iter();
         let clusters = targets.flat_map(|target| target["clusters"].as_array().unwrap());
@@ -78,7 +75,6 @@ impl RunFile {
     }
 
     /// The text of the run file.
-    #[must_use]
     pub fn text(&self) -> String {
         serde_json::to_string_pretty(&self.0).unwrap()
     }

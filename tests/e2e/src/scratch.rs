@@ -30,7 +30,6 @@ impl Default for Scratch {
 
 impl Scratch {
     /// A new directory.
-    #[must_use]
     pub fn new() -> Self {
         // The path has to be short, because there are sockets below it.
         let directory = tempfile::Builder::new().prefix("mb-e2e-").tempdir().unwrap();
@@ -44,7 +43,6 @@ impl Scratch {
     }
 
     /// Its path.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -121,7 +119,6 @@ impl Scratch {
     }
 
     /// The only run in `results`.
-    #[must_use]
     pub fn results(&self) -> Results {
         let mut runs = self.runs();
         assert_eq!(runs.len(), 1, "expected one run in {}: {runs:?}", self.path.display());
@@ -129,7 +126,6 @@ impl Scratch {
     }
 
     /// All runs in `results`, oldest first, except those of which only the record of a failed start is left.
-    #[must_use]
     pub fn runs(&self) -> Vec<Results> {
         let entries = std::fs::read_dir(self.path.join("results")).into_iter().flatten();
         let paths = entries.map(|entry| entry.unwrap().path());
@@ -144,7 +140,6 @@ impl Scratch {
     }
 
     /// The trace of the suites on a cluster; empty if none has run a spec.
-    #[must_use]
     pub fn trace(&self, cluster: &str) -> Vec<Line> {
         trace::read(&self.path.join(format!("{cluster}.trace")))
     }

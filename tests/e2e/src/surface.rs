@@ -40,8 +40,6 @@ struct Fact {
     values: BTreeSet<String>,
 }
 
-// === impl Surface ===
-
 impl Surface {
     /// Adds something that must not change.
     pub fn fixed(&mut self, name: impl Into<String>, value: impl Into<String>) {
@@ -88,13 +86,11 @@ impl Surface {
     }
 
     /// All names that are recorded in a file.
-    #[must_use]
     pub fn recorded(file: &str) -> Vec<String> {
         Self::released(file).0.into_keys().collect()
     }
 
     /// What is recorded in a file.
-    #[must_use]
     pub fn released(file: &str) -> Self {
         Self(fs::read_to_string(path(file)).unwrap_or_default().lines().map(parse_fact).collect())
     }
@@ -105,7 +101,6 @@ impl Surface {
     }
 
     /// Whether it has something of this name.
-    #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.0.contains_key(name)
     }
@@ -129,7 +124,6 @@ impl Surface {
     }
 
     /// The changes that would break a program that relies on this.
-    #[must_use]
     pub fn broken_by(&self, current: &Self) -> Vec<String> {
         let kept = self.0.iter().filter(|(_, old_fact)| old_fact.rule != Rule::Requires);
         let broken = kept.filter_map(|(name, old_fact)| match current.0.get(name) {

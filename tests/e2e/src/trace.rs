@@ -47,7 +47,6 @@ pub struct Execution {
 
 /// Reads a trace. A missing file counts as empty. An incomplete last line is ignored, because a process may
 /// be writing it or was killed.
-#[must_use]
 pub fn read(path: &Path) -> Vec<Line> {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let whole = text.rfind('\n').map_or("", |end| &text[..end]);
@@ -58,7 +57,6 @@ pub fn read(path: &Path) -> Vec<Line> {
 }
 
 /// Pairs starts and ends, in the order of the starts. Panics unless each process runs one spec at a time.
-#[must_use]
 pub fn executions(lines: &[Line]) -> Vec<Execution> {
     let mut open: BTreeMap<i32, usize> = BTreeMap::new();
     let mut executions: Vec<Execution> = Vec::new();
@@ -88,7 +86,6 @@ pub fn executions(lines: &[Line]) -> Vec<Execution> {
 
 /// The zoo's executions on all clusters of a target. A spec that skips itself is offered to every cluster, and is
 /// included only once. Panics unless every cluster ran the same such specs, and ran its Serial specs alone.
-#[must_use]
 pub fn target_executions(scratch: &Scratch, clusters: &[&str]) -> Vec<Execution> {
     let is_offered = |execution: &Execution| {
         execution.start.text.contains("skipping in the middle")
@@ -108,7 +105,6 @@ pub fn target_executions(scratch: &Scratch, clusters: &[&str]) -> Vec<Execution>
 }
 
 /// How often each spec ran to its end, by text and location. Several specs may have the same of both.
-#[must_use]
 pub fn times_run(executions: &[Execution]) -> BTreeMap<(String, String), usize> {
     let mut times = BTreeMap::new();
     for end in executions.iter().filter_map(|execution| execution.end.as_ref()) {
@@ -118,7 +114,6 @@ pub fn times_run(executions: &[Execution]) -> BTreeMap<(String, String), usize> 
 }
 
 /// The most executions that ran at the same time. Those without an end do not count.
-#[must_use]
 pub fn peak_concurrency<'a>(executions: impl Iterator<Item = &'a Execution>) -> usize {
     let ended = executions
         .filter_map(|execution| Some((execution.start.time, execution.end.as_ref()?.time)));

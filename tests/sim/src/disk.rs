@@ -59,8 +59,6 @@ impl ReadLog for Reader {
     }
 }
 
-// === impl Disk ===
-
 impl Disk {
     pub(crate) fn with_contents(recovered: &DiskContents, defects: Defects) -> Self {
         let content = Content {
@@ -156,8 +154,6 @@ impl Disk {
             || content.log.get(&index).is_some_and(|entry| entry.term == term)
     }
 }
-
-// === impl Content ===
 
 impl Content {
     fn entry(&self, index: u64) -> Option<LogEntry> {

@@ -19,7 +19,6 @@ impl EventCounts {
     }
 
     /// How often something happened.
-    #[must_use]
     pub fn times(&self, name: &str) -> u64 {
         self.0.get(name).copied().unwrap_or(0)
     }

@@ -155,8 +155,6 @@ impl World {
         }
     }
 
-    // === the process ===
-
     pub(crate) fn step_suite(&mut self, host: Host, process: ProcessId, generation: u64) {
         let Some(suite) = self.suite_mut(host, process) else { return };
         if suite.generation != generation {
@@ -223,8 +221,6 @@ impl World {
     pub(crate) fn reports(&self, attempt: AttemptId) -> u32 {
         self.setting.groups[&attempt.target][&attempt.group].plan.reports
     }
-
-    // === its worker ===
 
     pub(crate) fn on_process_message(
         &mut self,

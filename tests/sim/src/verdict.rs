@@ -20,13 +20,11 @@ pub struct Outcome {
 }
 
 /// Runs a seed, with a planted fault if one is asked for.
-#[must_use]
 pub fn run(seed: u64, fault: Option<Fault>) -> Outcome {
     simulate(seed, fault, false).0
 }
 
 /// Runs a seed, and also gives a trace: a line for everything that happens.
-#[must_use]
 pub fn trace(seed: u64, fault: Option<Fault>) -> (Outcome, Vec<String>) {
     simulate(seed, fault, true)
 }

@@ -145,8 +145,6 @@ impl World {
         self.at(after, Event::Fault(crate::trouble::FaultEvent::StartWorker(n)));
     }
 
-    // === the stream ===
-
     /// The coordinator has given this worker up. It connects again under a new id.
     pub(crate) fn on_worker_refused(&mut self, host: Host, stream: u64) {
         let n = host - self.worker_host(0);
@@ -258,8 +256,6 @@ impl World {
         }
     }
 
-    // === what it says ===
-
     pub(crate) fn send_update(&mut self, host: Host, update: WorkerUpdate) {
         self.update_inventory(host, &update);
         let agent = self.agent(host);
@@ -329,8 +325,6 @@ impl World {
             None => self.connect(host),
         }
     }
-
-    // === the lease ===
 
     fn renew(&mut self, host: Host, sent_at: Moment) {
         let now = self.local_time(host);

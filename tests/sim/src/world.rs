@@ -277,8 +277,6 @@ impl World {
         }
     }
 
-    // === time ===
-
     pub(crate) fn at(&mut self, after: Duration, event: Event) {
         self.seq += 1;
         self.queue.insert((self.now + after, self.seq), event);
@@ -305,8 +303,6 @@ impl World {
         self.last_id += 1;
         self.last_id
     }
-
-    // === machines ===
 
     pub(crate) fn coordinator_host(&self, n: usize) -> Host {
         self.setting.nodes + n
@@ -366,8 +362,6 @@ impl World {
             self.at(Duration::ZERO, event);
         }
     }
-
-    // === messages ===
 
     /// Sends a message, which may be lost, duplicated, or overtaken.
     pub(crate) fn send(&mut self, from: Host, to: Host, packet: Packet) {

@@ -4,6 +4,7 @@
 //! cargo run -p multibeam-replay -- events.json [SPEED [live|plain]]
 //! ```
 
+use std::borrow::Cow;
 use std::error::Error;
 use std::io::{self, BufRead as _, BufReader};
 use std::thread;
@@ -11,10 +12,12 @@ use std::time::{Duration, Instant};
 
 use multibeam::args::ColorChoice;
 use multibeam::terminal::Style;
-use multibeam::view::{LiveView, PlainView, View, summary};
+use multibeam::view::{LiveView, PlainView, View};
 use multibeam_model::event::Event;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
+use multibeam_results::summary::Summary;
+use multibeam_view::summary::render_summary;
 
 const TICK: Duration = Duration::from_millis(200);
 
@@ -51,4 +54,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     view.finish(&status)?;
     print!("{}", summary(&status, Some("results"), style));
     Ok(())
+}
+
+/// The summary of a run that has no result files.
+fn summary(status: &RunStatus, results: Option<&str>, style: Style) -> String {
+    let summary = Summary::from_live_status(Cow::Borrowed(status));
+    render_summary(&summary, &Default::default(), &Default::default(), results, style)
 }

@@ -63,7 +63,6 @@ impl Aggregator {
     ///
     /// # Panics
     /// Outside of a tokio runtime.
-    #[doc(hidden)]
     pub fn start_standalone(disk: impl Disk) -> Result<LedgerHandle, LedgerError> {
         // No operator frees space during a single-machine run, so fail with the disk's error instead of waiting.
         Self::start_standalone_with_limits(disk, Limits { reserve: false, ..Limits::default() })
@@ -73,7 +72,6 @@ impl Aggregator {
     ///
     /// # Errors
     /// See [`Aggregator::start_standalone`].
-    #[doc(hidden)]
     pub fn start_standalone_with_limits(
         disk: impl Disk,
         limits: Limits,
@@ -95,7 +93,6 @@ impl Aggregator {
     }
 
     /// The settings of a node for production.
-    #[must_use]
     pub fn config(node: NodeId) -> NodeConfig {
         // `boot` must differ on every start, which the wall clock in nanoseconds ensures.
         let boot = multibeam_rt::clock::wall_ns().unsigned_abs();

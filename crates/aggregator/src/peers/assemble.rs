@@ -13,7 +13,6 @@ use super::config::{
     ENTRY_OVERHEAD, MAX_ENTRY_BYTES, MAX_PART_BYTES, PeerConfig, STAGING_BATCH_BYTES,
 };
 use super::sum::RunningChecksum;
-pub use crate::compat::peers_assemble_names::*;
 
 /// Collects and validates the parts of one snapshot. It must not be used after an error.
 #[derive(Debug)]
@@ -72,14 +71,11 @@ struct EntryAssembler {
     partial: Option<(LogEntry, usize, BytesMut)>,
 }
 
-// === impl SnapshotAssembler ===
-
 impl SnapshotAssembler {
     /// Creates an assembler from the snapshot's first part.
     ///
     /// # Errors
     /// If the part is not a valid header addressed to this member, or announces a snapshot that is too large.
-    #[doc(hidden)]
     pub fn from_header(config: &PeerConfig, first: wire::InstallRequest) -> Result<Self, Refusal> {
         let part = first.part.ok_or(Refusal::State { what: "an empty part" })?;
         let mut checksum = RunningChecksum::default();
@@ -121,14 +117,11 @@ impl SnapshotAssembler {
     }
 
     /// The sender.
-    #[must_use]
-    #[doc(hidden)]
     pub fn sender(&self) -> NodeId {
         self.from
     }
 
     /// Records that this member already has the entries up to `index`, so the sender must not include them.
-    #[doc(hidden)]
     pub fn skip_entries_up_to(&mut self, index: u64) {
         self.entries.previous_index = index;
     }
@@ -137,7 +130,6 @@ impl SnapshotAssembler {
     ///
     /// # Errors
     /// If the part is out of order or corrupt.
-    #[doc(hidden)]
     pub fn add_part(&mut self, next: wire::InstallRequest) -> Result<Step, Refusal> {
         let part = next.part.ok_or(Refusal::State { what: "an empty part" })?;
         if self.checksum.add(&part)[..] != next.sum[..] {
@@ -198,8 +190,6 @@ impl SnapshotAssembler {
         Ok(Step::All(Box::new(AssembledSnapshot { rest, message, state })))
     }
 }
-
-// === impl EntryAssembler ===
 
 impl EntryAssembler {
     fn add_parts(&mut self, entries: wire::InstallEntries) -> Result<(), Refusal> {

@@ -129,11 +129,8 @@ pub enum Refusal {
     },
 }
 
-// === impl Refusal ===
-
 impl Refusal {
     /// The status code for the sender.
-    #[must_use]
     pub fn code(&self) -> Code {
         match self {
             Self::Group { .. }

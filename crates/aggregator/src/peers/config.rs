@@ -60,7 +60,6 @@ pub struct PeerTiming {
 
 impl PeerConfig {
     /// A configuration with the default limits and timeouts.
-    #[must_use]
     pub fn new(
         node: NodeId,
         group: impl Into<String>,

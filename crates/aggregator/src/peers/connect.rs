@@ -44,8 +44,6 @@ pub struct InMemoryNetwork {
 #[error("nothing is listening at {0}")]
 struct NoListener(String);
 
-// === impl InMemoryNetwork ===
-
 impl InMemoryNetwork {
     /// Routes `address` to `connector`.
     pub fn add(&self, address: impl Into<String>, connector: memory::Connector) {

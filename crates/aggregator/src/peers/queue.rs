@@ -34,8 +34,6 @@ pub(super) enum PushOutcome {
     Dropped,
 }
 
-// === impl Queue ===
-
 impl Queue {
     pub(super) fn new(limits: PeerLimits) -> Self {
         Self {

@@ -111,8 +111,6 @@ struct EnvelopeReader<'a> {
     sender: Option<(NodeId, u8, u64)>,
 }
 
-// === impl EnvelopeReader ===
-
 impl EnvelopeReader<'_> {
     async fn read(
         &mut self,

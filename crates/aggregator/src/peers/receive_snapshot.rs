@@ -43,8 +43,6 @@ struct SnapshotReceiver<'a> {
     answers: &'a ResponseSender,
 }
 
-// === impl SnapshotReceiver ===
-
 impl SnapshotReceiver<'_> {
     async fn receive(mut self) -> Result<(), Status> {
         let first = self.next_part().await?;

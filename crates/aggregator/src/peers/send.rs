@@ -49,8 +49,6 @@ struct PeerSender {
     queue: Arc<Queue>,
 }
 
-// === impl PeerSender ===
-
 impl PeerSender {
     async fn run(self) {
         tokio::select! {

@@ -142,8 +142,6 @@ struct PartProducer {
     parts_sent: Arc<AtomicU64>,
 }
 
-// === impl PartProducer ===
-
 impl PartProducer {
     fn run(
         self,
@@ -175,8 +173,6 @@ struct InstallCall<'a> {
     shared: &'a TransportState,
     parts_sent: &'a AtomicU64,
 }
-
-// === impl InstallCall ===
 
 impl InstallCall<'_> {
     /// Runs the `Install` call. The receiver answers twice: first with the last log index that it already has (`Has`),

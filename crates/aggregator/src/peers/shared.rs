@@ -68,8 +68,6 @@ pub(super) struct StreamRegistration {
     pub(super) superseded: oneshot::Receiver<()>,
 }
 
-// === impl TransportState ===
-
 impl TransportState {
     pub(super) fn new(
         config: PeerConfig,
@@ -145,8 +143,6 @@ impl TransportState {
         refused.len() < MAX_TRACKED_SENDERS && refused.insert((from, code.into()))
     }
 }
-
-// === impl PeerTable ===
 
 impl PeerTable {
     pub(super) fn address(&self, node: NodeId) -> Option<&String> {

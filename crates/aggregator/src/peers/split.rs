@@ -37,8 +37,6 @@ pub(super) struct SnapshotSplitter<F> {
     emit: F,
 }
 
-// === impl SnapshotSplitter ===
-
 impl<F: FnMut(wire::InstallRequest) -> Result<(), SplitError>> SnapshotSplitter<F> {
     /// Passes the parts to `emit`, one by one.
     pub(super) fn new(emit: F) -> Self {
@@ -98,8 +96,6 @@ struct EntryBuffer {
     ready: Vec<wire::EntryPart>,
     bytes: usize,
 }
-
-// === impl EntryBuffer ===
 
 impl EntryBuffer {
     fn add_entry(

@@ -3,13 +3,9 @@
 use multibeam_proto::aggregator::v1::install_request::Part;
 use sha2::{Digest, Sha256};
 
-pub use crate::compat::peers_sum_names::*;
-
 /// SHA-256 over all parts so far, as `raft.proto` defines it. Both sides compute it.
 #[derive(Clone, Debug, Default)]
 pub struct RunningChecksum(Sha256);
-
-// === impl RunningChecksum ===
 
 impl RunningChecksum {
     /// Adds a part, and returns the sum up to and including it.

@@ -18,7 +18,6 @@ use crate::handle::LedgerHandle;
 ///
 /// # Errors
 /// If the stored record cannot be read.
-#[doc(hidden)]
 pub fn read_tested_clusters(
     ledger: &LedgerHandle,
     run: &RunId,

@@ -27,8 +27,6 @@ pub struct LogFollower {
     catalogs: BTreeMap<TargetId, Catalog>,
 }
 
-// === impl LogFollower ===
-
 impl LogFollower {
     /// Follows one target, or all. If `spec` is set, only specs that match this name are shown.
     ///
@@ -166,7 +164,6 @@ impl LogFollower {
 }
 
 /// Formats the log lines of one spec.
-#[must_use]
 pub fn spec_log_lines(target_name: &str, text: &str, report: &SpecReport) -> Vec<String> {
     let seconds = report.run_time as f64 / 1e9;
     let mut lines = vec![format!("[{target_name}] {} {text} [{seconds:.3} seconds]", report.state)];

@@ -5,7 +5,7 @@ pub(super) mod feed;
 
 use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::catalog::SpecIndex as CatalogIndex;
-use multibeam_ginkgo::compat;
+use multibeam_ginkgo::disposition;
 use multibeam_ginkgo::render::{ReportDialect, ReportSource};
 use multibeam_ginkgo::report::amend::with_further_failure;
 use multibeam_ginkgo::report::{GoTime, SpecSummary, SuiteHeader, SyntheticOutcome};
@@ -57,8 +57,6 @@ struct FailedAttempt {
     session_offset: i64,
 }
 
-// === impl TargetReport ===
-
 impl TargetReport {
     /// Merges the ledger's reports of a target. Reads every report once, for its summary.
     ///
@@ -97,7 +95,6 @@ impl TargetReport {
     }
 
     /// How the suite's Ginkgo version writes reports.
-    #[must_use]
     pub fn dialect(&self) -> ReportDialect {
         ginkgo_report_dialect(&self.discovery.catalog)
     }
@@ -129,7 +126,7 @@ impl TargetReport {
                 }
                 MergedEntry::NotRun { spec, cause } => (
                     *spec,
-                    not_run_substitute(compat::not_run_message(&not_run_text(cause.as_ref()))),
+                    not_run_substitute(disposition::not_run_message(&not_run_text(cause.as_ref()))),
                 ),
                 MergedEntry::Skipped { spec } => (*spec, not_run_substitute(String::new())),
                 MergedEntry::SuiteNode { .. }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::admission::DiscoveryRecord;
-use multibeam_ginkgo::compat::UNFINISHED_SUITE_REASON;
+use multibeam_ginkgo::disposition::UNFINISHED_SUITE_REASON;
 use multibeam_ginkgo::report::{GoTime, SuiteConfig, SuiteHeader, parse_reports};
 use multibeam_ledger::merge::MergedTargetReport;
 use multibeam_model::Timestamp;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_model::compat::Round;
 use multibeam_model::record::RunRecord;
+use multibeam_model::round::Round;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{ClusterId, TargetId};
 use multibeam_results::triage::UncheckedSkips;

@@ -43,7 +43,6 @@ pub struct BackupService {
 impl BackupService {
     /// The service for the ledger in `dir`. A restore stops that ledger, and the caller has to open it again after
     /// [`Self::restore_ended`].
-    #[must_use]
     pub fn new(
         ledger: LedgerHandle,
         dir: PathBuf,
@@ -55,7 +54,6 @@ impl BackupService {
     }
 
     /// The service, ready to be added to a server.
-    #[must_use]
     pub fn server(&self) -> BackupsServer<Self> {
         BackupsServer::new(self.clone())
     }

@@ -39,11 +39,8 @@ pub struct LeaderForwarder {
     channels: Arc<Mutex<BTreeMap<String, Channel>>>,
 }
 
-// === impl LeaderForwarder ===
-
 impl LeaderForwarder {
     /// Creates a forwarder that opens channels with `connect`.
-    #[must_use]
     pub fn new(connect: Connect) -> Self {
         Self { connect, channels: Arc::default() }
     }

@@ -22,11 +22,8 @@ pub struct GroupService {
     identities: Arc<PeerIdentities>,
 }
 
-// === impl GroupService ===
-
 impl GroupService {
     /// Creates the service. `identities` is used to recognize the ids of removed members.
-    #[must_use]
     pub fn new(
         ledger: LedgerHandle,
         forward: Option<LeaderForwarder>,

@@ -7,7 +7,6 @@ use multibeam_model::attachment::Attachment;
 use multibeam_model::command::{Change, Command, Reply};
 use multibeam_model::link::SessionFact;
 use multibeam_model::record::RunRecord;
-use multibeam_model::reopen::ReopenEntry;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{Epoch, RunId, TargetId};
 use multibeam_proto::aggregator::v1 as wire;
@@ -36,11 +35,8 @@ pub struct LedgerService {
     keeps_suite_data: bool,
 }
 
-// === impl LedgerService ===
-
 impl LedgerService {
     /// Serves this ledger. `forward` passes calls to the leader, if the group has other members.
-    #[must_use]
     pub fn new(ledger: LedgerHandle, forward: Option<LeaderForwarder>) -> Self {
         Self { ledger, forward, cluster_names: ClusterNameCache::default(), keeps_suite_data: true }
     }
@@ -141,9 +137,6 @@ impl Ledger for LedgerService {
             let replies = match &message.commands[..] {
                 [only] if Attachment::is_attachment(only) => {
                     encode_replies(self.ledger.propose_attachment(only.clone()).await?)
-                }
-                all @ [first, ..] if ReopenEntry::is_reopen_entry(first) => {
-                    encode_replies(self.ledger.propose_reopen_entries(all).await?)
                 }
                 _ => self.commit(message.commands, authorize_proposal).await?,
             };

@@ -41,7 +41,6 @@ pub struct ReportsService {
 }
 
 /// The service, ready to be added to a server.
-#[must_use]
 pub fn reports_server(ledger: LedgerHandle) -> ReportsServer<ReportsService> {
     ReportsServer::new(ReportsService { ledger, readers: TaskGroup::new() })
 }

@@ -33,11 +33,8 @@ pub struct ResultsService {
     followers: Arc<TaskGroup>,
 }
 
-// === impl ResultsService ===
-
 impl ResultsService {
     /// Serves the files of this ledger.
-    #[must_use]
     pub fn new(ledger: LedgerHandle) -> Self {
         Self { ledger, followers: Arc::new(TaskGroup::new()) }
     }

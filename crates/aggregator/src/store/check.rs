@@ -80,8 +80,6 @@ pub fn check(dir: &Path) -> Result<Report, StoreError> {
 
 impl Report {
     /// Whether no damage was found.
-    #[must_use]
-    #[doc(hidden)]
     pub fn is_intact(&self) -> bool {
         self.findings.is_empty()
     }

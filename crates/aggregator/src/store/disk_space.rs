@@ -32,22 +32,17 @@ impl DiskSpace {
     }
 
     /// Whether free space is below the reserve, so that nothing large should be written.
-    #[must_use]
-    #[doc(hidden)]
     pub fn is_below_reserve(&self) -> bool {
         self.free < self.reserve()
     }
 
     /// Whether free space exceeds the reserve by at least 25%. The margin keeps a disk near the limit from flapping
     /// between nearly full and normal.
-    #[must_use]
-    #[doc(hidden)]
     pub fn is_well_above_reserve(&self) -> bool {
         self.free >= self.reserve() + self.reserve() / 4
     }
 
     /// Bytes that are reserved.
-    #[must_use]
     pub fn reserve(&self) -> u64 {
         MAX_RESERVE_BYTES.min(self.total / RESERVE_DIVISOR)
     }

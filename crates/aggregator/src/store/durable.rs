@@ -135,7 +135,6 @@ impl Store {
     }
 
     /// The store's directory.
-    #[must_use]
     pub fn dir(&self) -> &Path {
         self.dir.path()
     }

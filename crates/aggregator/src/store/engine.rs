@@ -80,8 +80,6 @@ pub(super) struct Writer {
     pub(super) progress: Arc<AtomicU64>,
 }
 
-// === impl EngineError ===
-
 impl EngineError {
     fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
         if is_disk_full_error(&source) {
@@ -91,8 +89,6 @@ impl EngineError {
         }
     }
 }
-
-// === impl Batch ===
 
 impl Batch {
     /// A batch that writes empty values at the keys around the store's root record (its metadata). The padding keeps
@@ -109,8 +105,6 @@ impl Batch {
         self.changes.push((key, None));
     }
 }
-
-// === impl Writer ===
 
 impl Writer {
     pub(super) fn open(dir: &DataDirectory) -> Result<Self, StoreError> {
@@ -195,8 +189,6 @@ impl Writer {
 /// more buffers are in flight than it has I/O threads (at least seven). In that deadlock, allocation waits for a file
 /// truncation, the truncation waits for an I/O thread, and the I/O threads wait for the free list's lock.
 pub(super) const FLUSH_BYTES: usize = 256 << 10;
-
-// === impl Engine ===
 
 impl Engine {
     /// Reads one object.

@@ -70,8 +70,6 @@ enum Change {
 
 impl MemoryDisk {
     /// A disk that loses unsynced writes in a [`MemoryDisk::crash`]. It stores everything twice.
-    #[must_use]
-    #[doc(hidden)]
     pub fn losing_unsynced_writes() -> Self {
         let shared =
             MemoryDiskState { durable: Some(DiskImage::default()), ..MemoryDiskState::default() };
@@ -105,13 +103,11 @@ impl MemoryDisk {
     }
 
     /// How often the disk was written to since it was created.
-    #[must_use]
     pub fn writes(&self) -> Writes {
         self.lock().writes.clone()
     }
 
     /// How many entries are stored, including those that still have to be removed.
-    #[must_use]
     pub fn stored(&self) -> usize {
         self.lock().current.entries.len()
     }

@@ -46,8 +46,6 @@ struct DirectoryIds {
     origin: Option<u64>,
 }
 
-// === impl PeerIdentities ===
-
 impl PeerIdentities {
     /// Reads the ids from a member's directory. A new directory gets a random id.
     ///
@@ -71,23 +69,17 @@ impl PeerIdentities {
     }
 
     /// Creates identities that are only kept in memory, with this member's `directory_id`.
-    #[must_use]
-    #[doc(hidden)]
     pub fn in_memory(directory_id: u64) -> Self {
         let ids = DirectoryIds { own: directory_id, ..DirectoryIds::default() };
         Self { path: None, ids: Mutex::new(ids) }
     }
 
     /// The id of this member's directory.
-    #[must_use]
-    #[doc(hidden)]
     pub fn own_directory_id(&self) -> u64 {
         self.lock().own
     }
 
     /// The id of a member's directory, if it is known.
-    #[must_use]
-    #[doc(hidden)]
     pub fn directory_id_of(&self, node: NodeId) -> Option<u64> {
         self.lock().others.get(&node).copied()
     }
@@ -97,7 +89,6 @@ impl PeerIdentities {
     ///
     /// # Errors
     /// If it cannot be recorded.
-    #[doc(hidden)]
     pub fn check_directory_id(&self, node: NodeId, directory_id: u64) -> Result<bool, StoreError> {
         let mut ids = self.lock();
         if let Some(recorded) = ids.others.get(&node) {

@@ -116,6 +116,7 @@ pub(crate) fn run_spec() -> RunSpec {
         limits: Limits::default(),
         matrix_junit: true,
         disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
+        known_failures: Vec::new(),
         pods: None,
     }
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::plan::{Submission, plan};
 use crate::product_file::{ProductFile, parse};
 use crate::product_yaml;
-use crate::{ReadmeInputs, readme};
+use crate::{ReadmeInputs, render_readme};
 
 /// The example product file, with overrides for one release and one target.
 pub(crate) fn product_file() -> ProductFile {
@@ -78,5 +78,10 @@ impl Bundle {
 pub(crate) fn readme_of(submission: &Submission<'_>, run: &RunJson, files: &Path) -> String {
     let paths = ["e2e.log", "junit_01.xml"].map(|name| files.join(name));
     let evidence = input::collect(&paths).unwrap().remove(0);
-    readme(&ReadmeInputs { submission, run, evidence: &evidence })
+    let request = Request { version: Some(submission.release.into()), ..Request::default() };
+    render_readme(
+        &ReadmeInputs { submission, run, evidence: &evidence },
+        &verify(&evidence, &request),
+        false,
+    )
 }

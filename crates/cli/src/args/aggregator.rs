@@ -4,17 +4,13 @@
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use clap::{ArgMatches, Args, Command, FromArgMatches as _, Subcommand};
+use clap::{Args, Subcommand};
 
 use super::location::TlsArgs;
 
 /// `multibeam aggregator`
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
-#[command(mut_subcommand("backup", |backup| with_running_group(backup).allow_missing_positional(true)))]
-#[command(mut_subcommand("restore", |restore| {
-    with_running_group(restore).mut_arg("aggregator", |urls| urls.conflicts_with_all(["node", "alone"]))
-}))]
 pub struct AggregatorArgs {
     /// A maintenance command. Without one, the aggregator starts.
     #[command(subcommand)]
@@ -164,13 +160,17 @@ pub enum AggregatorCommand {
     ///
     /// With --endpoint or --aggregator, runs continue meanwhile. That needs the certificate of an aggregator,
     /// because a backup has secrets. Without a leader, the backup may be outdated, and the exit status is 4.
+    #[command(allow_missing_positional = true)]
     Backup {
         /// Directory of an aggregator that is not running.
-        #[arg(value_name = "DIR")]
-        dir: PathBuf,
+        #[arg(value_name = "DIR", required_unless_present = "aggregator")]
+        dir: Option<PathBuf>,
         /// File to write. It must not exist yet.
         #[arg(value_name = "FILE")]
         file: PathBuf,
+        /// The group to use if there is no directory.
+        #[command(flatten)]
+        group: RunningGroup,
     },
     /// Restore a backup, or continue with one survivor when the majority is lost.
     ///
@@ -182,21 +182,24 @@ pub enum AggregatorCommand {
     Restore {
         /// With --from: the directory to restore to, which must be empty or missing. With --alone: the
         /// directory of the survivor.
-        #[arg(value_name = "DIR")]
-        dir: PathBuf,
+        #[arg(value_name = "DIR", required_unless_present = "aggregator")]
+        dir: Option<PathBuf>,
         /// Backup to restore.
         #[arg(long, value_name = "FILE", required_unless_present = "alone")]
         from: Option<PathBuf>,
         /// Number of the member to restore, if it is not the one that the backup is from.
-        #[arg(long, value_name = "N", requires = "from")]
+        #[arg(long, value_name = "N", requires = "from", conflicts_with = "aggregator")]
         node: Option<u64>,
         /// If the majority is lost permanently: make the survivor a new group with this name, and say what may
         /// be missing. The other members must never come back.
-        #[arg(long, value_name = "GROUP", conflicts_with = "from")]
+        #[arg(long, value_name = "GROUP", conflicts_with_all = ["from", "aggregator"])]
         alone: Option<String>,
         /// URL of the survivor. Only needed if it is not stored in its directory.
         #[arg(long, value_name = "URL", requires = "alone")]
         address: Option<String>,
+        /// The group to use if there is no directory.
+        #[command(flatten)]
+        group: RunningGroup,
     },
 }
 
@@ -216,52 +219,19 @@ pub struct GroupLocation {
     pub tls: TlsArgs,
 }
 
-/// `backup` or `restore` for a running group, which [`AggregatorCommand`] cannot express.
-#[doc(hidden)]
-#[derive(Debug)]
-pub struct GroupBackupArgs {
-    pub(crate) location: GroupLocation,
-    pub(crate) transfer: BackupTransfer,
+/// The running group that `backup` and `restore` take in place of a directory.
+#[derive(Args, Debug)]
+pub struct RunningGroup {
+    /// URL of a member, or a site directory. Can be repeated: the URLs are tried in turn.
+    #[arg(long, visible_alias = "endpoint", value_name = "URL", conflicts_with = "dir")]
+    pub aggregator: Vec<String>,
+    /// TLS settings.
+    #[command(flatten)]
+    pub tls: TlsArgs,
 }
 
-/// Where a backup goes to, or comes from.
-#[derive(Debug)]
-pub(crate) enum BackupTransfer {
-    Save(PathBuf),
-    Restore(PathBuf),
-}
-
-impl GroupBackupArgs {
-    /// Reads the arguments from the whole command line. `None` for any other command.
-    pub(super) fn from_matches(matches: &ArgMatches) -> Result<Option<Self>, clap::Error> {
-        let (flags, transfer) =
-            match matches.subcommand_matches("aggregator").and_then(ArgMatches::subcommand) {
-                Some(("backup", flags)) => {
-                    (flags, flags.get_one("file").cloned().map(BackupTransfer::Save))
-                }
-                Some(("restore", flags)) => {
-                    (flags, flags.get_one("from").cloned().map(BackupTransfer::Restore))
-                }
-                _ => return Ok(None),
-            };
-        let Some(transfer) = transfer.filter(|_| flags.contains_id("aggregator")) else {
-            return Ok(None);
-        };
-        Ok(Some(Self { location: GroupLocation::from_arg_matches(flags)?, transfer }))
+impl From<RunningGroup> for GroupLocation {
+    fn from(RunningGroup { aggregator, tls }: RunningGroup) -> Self {
+        Self { aggregator, tls }
     }
-}
-
-/// Lets a command take a running group in place of its directory.
-fn with_running_group(command: Command) -> Command {
-    let flags = GroupLocation::augment_args(Command::new(""));
-    command
-        .args(flags.get_arguments().cloned())
-        .mut_arg("aggregator", |urls| urls.default_value(None))
-        .mut_args(|argument| match argument.get_id().as_str() {
-            "dir" => argument
-                .required(false)
-                .required_unless_present("aggregator")
-                .conflicts_with("aggregator"),
-            _ => argument,
-        })
 }

@@ -1,28 +1,19 @@
-//! Arguments of `multibeam deploy`. It is not in [`Command`](super::Command), because a new variant would be a breaking
-//! change.
+//! Arguments of `multibeam deploy`.
 
 use std::path::PathBuf;
 
-use clap::{ArgGroup, Parser};
+use clap::{ArgGroup, Args};
 
 use super::clusters::ClusterArgs;
 
-/// Generate Kubernetes manifests for the services, to apply with `kubectl apply -k`.
-///
-/// The output includes certificates, and a worker for each cluster under test. No cluster is
-/// contacted. Run it again to add or remove workers: valid certificates and your own
-/// kustomization.yaml stay.
-#[doc(hidden)]
-#[derive(Debug, Parser)]
-#[command(
-    name = "deploy",
-    after_help = "\
+/// `multibeam deploy`
+#[derive(Debug, Args)]
+#[command(after_help = "\
 Example:
   multibeam deploy --kubeconfig east.yaml --kubeconfig west.yaml --image IMAGE --to site
   kubectl apply -f site/namespace.yaml
   kubectl apply -k site
-  multibeam run -f site/run.yaml --endpoint site"
-)]
+  multibeam run -f site/run.yaml --endpoint site")]
 #[command(group = ArgGroup::new("under_test").required(true).multiple(true)
     .args(["file", "kubeconfig", "context"]))]
 pub struct DeployArgs {

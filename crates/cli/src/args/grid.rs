@@ -4,13 +4,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::added_flags::AddedFlags;
 use super::history::parse_label;
 use super::location::RunLocation;
 
 /// `multibeam grid`
 #[derive(Args, Debug)]
-#[command(args = AddedFlags::flags_specific_to("grid"))]
 #[command(after_help = "\
 PATH is a directory with the results of many runs: of Multibeam, Sonobuoy, Hydrophone, or Ginkgo, or
 of Prow (started.json, finished.json, and JUnit files), whose layout `multibeam export` also writes.
@@ -81,6 +79,12 @@ pub struct GridArgs {
     /// Also write an SVG badge with the status, or with --gate the verdict.
     #[arg(long, value_name = "FILE")]
     pub badge: Option<PathBuf>,
+    /// Use only the runs with this name, such as the `name` in the nightly run file.
+    #[arg(long = "name", value_name = "NAME", display_order = 4)]
+    pub run_name: Option<String>,
+    /// With --gate: also fail for old failures and for specs that have stopped running, unless they are known failures.
+    #[arg(long, requires = "gate", display_order = 50)]
+    pub strict: bool,
 }
 
 fn at_least_one(text: &str) -> Result<usize, &'static str> {

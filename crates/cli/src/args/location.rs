@@ -31,7 +31,6 @@ pub struct RunLocation {
 
 impl RunLocation {
     /// The results directory.
-    #[must_use]
     pub(crate) fn results_dir(&self) -> &Path {
         self.results.as_deref().unwrap_or(Path::new(DEFAULT_RESULTS_DIR))
     }

@@ -6,8 +6,6 @@ use clap::Args;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::shards::{Shard, Sharding};
 
-use super::added_flags::AddedFlags;
-
 /// Selects the shard that this CI job runs.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Shards")]
@@ -30,7 +28,6 @@ impl From<&ShardArgs> for Sharding {
 
 /// `multibeam merge`
 #[derive(Args, Debug)]
-#[command(args = AddedFlags::run_flag("notes").chain(AddedFlags::flags_specific_to("merge")))]
 #[command(after_help = "\
 Results are sorted into targets by their names and labels, so those of a whole matrix can be merged
 at once. If a shard was repeated, the newer result counts. If one is missing, truncated, or from another
@@ -57,4 +54,10 @@ pub struct MergeArgs {
     /// Print run.json instead of the summary.
     #[arg(long)]
     pub json: bool,
+    /// A file of known failures, as for `multibeam grid`. If only these fail, the exit status is 0.
+    #[arg(long, value_name = "FILE")]
+    pub notes: Option<PathBuf>,
+    /// The run is incomplete unless it has all targets of this run file.
+    #[arg(short = 'f', long = "file", value_name = "FILE")]
+    pub run_file: Option<PathBuf>,
 }

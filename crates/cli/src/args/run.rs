@@ -2,23 +2,26 @@
 
 use std::convert::identity;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, value_parser};
 use multibeam_runner::shards::MAX_SHARDS;
 
-use super::added_flags::AddedFlags;
 use super::location::RunLocation;
 use super::merge::ShardArgs;
 use super::mode::ModeArg;
 use super::plugins::PluginArgs;
 use super::pods::PodArgs;
-use super::selection::{CLUSTER_FLAG_COUNT, ReportDirArgs, SELECTION_FLAGS, SelectionArgs};
+use super::selection::{
+    CLUSTER_FLAG_COUNT, ReportDirArgs, SELECTION_FLAGS, SelectionArgs, parse_time_limit,
+};
 use super::snapshot::JournalArgs;
 use super::web::LOOPBACK_ANY_PORT;
 
+const FLAKES_HEADING: &str = "Flakes and known failures";
+
 /// `multibeam plan`
 #[derive(Args, Debug)]
-#[command(args = AddedFlags::run_flag("skip_idle_waits"))]
 pub struct PlanArgs {
     /// The run file. Without one, the flags below describe the suite and its clusters.
     #[arg(short, long, value_name = "FILE", conflicts_with_all = SELECTION_FLAGS)]
@@ -37,10 +40,10 @@ pub struct PlanArgs {
     pub location: RunLocation,
     /// Memory that a suite process is assumed to need, in MiB.
     #[arg(long, value_name = "MIB", default_value_t = 256,
-          value_parser = clap::value_parser!(u64).range(1..=1_048_576))]
+          value_parser = value_parser!(u64).range(1..=1_048_576))]
     pub process_memory: u64,
     /// Also show how long each of N jobs would take with `run --shard I/N`.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_SHARDS)))]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=i64::from(MAX_SHARDS)))]
     pub shards: Option<u32>,
     /// Also use the durations in this file, and balance shards with them. Default: $MULTIBEAM_DURATIONS.
     #[arg(long, value_name = "FILE")]
@@ -48,11 +51,14 @@ pub struct PlanArgs {
     /// The suite, specs, and clusters, if there is no run file.
     #[command(flatten)]
     pub selection: SelectionArgs,
+    /// Skip about six minutes of idle waiting in Kubernetes' serial specs, using placeholder pods. The run
+    /// cannot be used for certification.
+    #[arg(long, display_order = 100)]
+    pub skip_idle_waits: bool,
 }
 
 /// `multibeam list`
 #[derive(Args, Debug)]
-#[command(args = AddedFlags::flags_specific_to("list"))]
 pub struct ListArgs {
     /// The run file. Without one, the flags below describe the suite and its clusters.
     #[arg(short, long, value_name = "FILE", conflicts_with_all = SELECTION_FLAGS)]
@@ -70,7 +76,7 @@ pub struct ListArgs {
     #[arg(long, value_enum, value_name = "NAME", conflicts_with_all = ["focus", "skip"])]
     pub mode: Option<ModeArg>,
     /// Ginkgo's random seed (0 to 2147483647).
-    #[arg(long, value_parser = clap::value_parser!(i64).range(0..=2_147_483_647))]
+    #[arg(long, value_parser = value_parser!(i64).range(0..=2_147_483_647))]
     pub seed: Option<i64>,
     /// The suite, specs, and clusters, if there is no run file.
     #[command(flatten)]
@@ -78,6 +84,9 @@ pub struct ListArgs {
     /// The shard to list.
     #[command(flatten)]
     pub shards: ShardArgs,
+    /// Print only the targets of the run file, as JSON for the matrix of a CI system. Needs no suite.
+    #[arg(long, requires = "file", conflicts_with_all = ["target", "counts", "shard"])]
+    pub matrix: bool,
 }
 
 /// `multibeam run`
@@ -87,7 +96,6 @@ pub struct ListArgs {
        multibeam run --file <FILE> [--target <NAME>] [OPTIONS]
        multibeam run --resume [RUN] [OPTIONS]
        multibeam run --rerun-failed <RUN> [OPTIONS]",
-    args = AddedFlags::run_flags(),
     // Clap sorts help sections by their first flag. `mut_arg` moves a flag to the end of the list, so these calls,
     // which change nothing else, make "Services and TLS" the last section.
     mut_arg("endpoint", identity), mut_arg("ca", identity), mut_arg("cert", identity), mut_arg("key", identity), mut_arg("plaintext", identity),
@@ -144,7 +152,7 @@ pub struct RunArgs {
     pub spec: Option<String>,
 
     /// Ginkgo's random seed (0 to 2147483647). Default: `seed` in the run file, or else a random one.
-    #[arg(long, value_parser = clap::value_parser!(i64).range(0..=2_147_483_647))]
+    #[arg(long, value_parser = value_parser!(i64).range(0..=2_147_483_647))]
     pub seed: Option<i64>,
 
     /// Stop the run if the probe finds that a cluster is broken.
@@ -187,4 +195,33 @@ pub struct RunArgs {
     /// Where to write the results and, with --endpoint, where to submit the run.
     #[command(flatten)]
     pub location: RunLocation,
+
+    /// After the run, retry each failed spec three times in isolation. This does not change the verdict.
+    #[arg(long, help_heading = FLAKES_HEADING)]
+    pub confirm_failures: bool,
+
+    /// With --confirm-failures: maximum number of specs to retry. Default: 10.
+    #[arg(long, value_name = "N", help_heading = FLAKES_HEADING)]
+    pub confirm_specs: Option<u32>,
+
+    /// With --confirm-failures: time limit for all retries. Default: 15m.
+    #[arg(long, value_name = "TIME", value_parser = parse_time_limit, help_heading = FLAKES_HEADING)]
+    pub confirm_timeout: Option<Duration>,
+
+    /// Run the specs N times, and show how often each fails. The run cannot be used for certification.
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(2..), help_heading = FLAKES_HEADING)]
+    pub repeat: Option<u32>,
+
+    /// A file of known failures, as for `multibeam grid`. If only these fail, the exit status is 0.
+    #[arg(long, value_name = "FILE", help_heading = FLAKES_HEADING)]
+    pub notes: Option<PathBuf>,
+
+    /// Skip about six minutes of idle waiting in Kubernetes' serial specs, using placeholder pods. The run
+    /// cannot be used for certification.
+    #[arg(long, display_order = 100)]
+    pub skip_idle_waits: bool,
+
+    /// Run only this target of the run file. --kubeconfig and --context then replace its clusters.
+    #[arg(long, value_name = "NAME")]
+    pub target: Option<String>,
 }

@@ -119,7 +119,6 @@ pub struct ReportDirArgs {
 
 impl ReportDirArgs {
     /// The report directory and file prefix, if `--report-dir` was given.
-    #[must_use]
     pub(crate) fn to_report_dir(&self) -> Option<ReportDir> {
         let prefix = self.report_prefix.clone().unwrap_or_default();
         Some(ReportDir { path: self.report_dir.clone()?, prefix })
@@ -180,7 +179,6 @@ impl SelectionArgs {
     }
 
     /// Whether no flag says what to run or where.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.clusters.kubeconfig.is_empty()
             && self.clusters.context.is_empty()
@@ -196,7 +194,6 @@ impl SelectionArgs {
 /// Removes each `--focus`, `--skip`, and `--label-filter` with an empty value. Scripts pass `--skip="$SKIP"`, and
 /// Ginkgo treats an empty value as no filter. Call this before parsing, or clap reports that the empty filter conflicts
 /// with flags such as `--mode`.
-#[must_use]
 pub fn without_empty_filters(args: Vec<OsString>) -> Vec<OsString> {
     let mut kept = Vec::new();
     let mut args = args.into_iter().peekable();

@@ -6,13 +6,11 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 
-use super::added_flags::AddedFlags;
 use super::location::TlsArgs;
 use super::selection::parse_processes;
 
 /// `multibeam worker`
 #[derive(Args, Debug)]
-#[command(args = AddedFlags::flags_specific_to("worker"))]
 pub struct WorkerArgs {
     /// Name of the worker's cluster, as in run files.
     #[arg(long, value_name = "NAME")]
@@ -67,4 +65,8 @@ pub struct WorkerArgs {
     /// TLS settings.
     #[command(flatten)]
     pub tls: TlsArgs,
+    /// A mirror of Kubernetes' images, for the suite and its specs. An image archive, or a directory with e2e.test and
+    /// kubectl, provides only the suite. Default: registry.k8s.io.
+    #[arg(long, value_name = "REGISTRY", conflicts_with = "accept")]
+    pub registry: Option<String>,
 }

@@ -1,7 +1,7 @@
 //! `multibeam aggregator`: serves the ledger (the replicated record of all runs), manages its Raft group, or maintains
 //! a data directory.
 
-pub(super) mod backups;
+mod backups;
 mod directory;
 mod members;
 
@@ -25,14 +25,18 @@ pub(super) async fn run(args: AggregatorArgs) -> Result<Exit, CliError> {
             members::remove(&location, node, force).await
         }
         Some(AggregatorCommand::Check { dir, json }) => directory::check(&dir, json),
-        Some(AggregatorCommand::Backup { dir, file }) => directory::backup(&dir, &file).await,
-        Some(AggregatorCommand::Restore { dir, from, node, alone, address }) => {
-            match (from, alone) {
-                (Some(from), _) => directory::restore(&from, &dir, node),
-                (None, Some(group)) => {
+        Some(AggregatorCommand::Backup { dir, file, group }) => match dir {
+            Some(dir) => directory::backup(&dir, &file).await,
+            None => backups::save(&group.into(), &file).await,
+        },
+        Some(AggregatorCommand::Restore { dir, from, node, alone, address, group }) => {
+            match (dir, from, alone) {
+                (None, Some(from), _) => backups::restore(&group.into(), &from).await,
+                (Some(dir), Some(from), _) => directory::restore(&from, &dir, node),
+                (Some(dir), None, Some(group)) => {
                     directory::restore_as_sole_member(&dir, &group, address.as_deref())
                 }
-                (None, None) => unreachable!("clap requires one of them"),
+                _ => unreachable!("clap requires one of them"),
             }
         }
     }

@@ -5,7 +5,7 @@ use multibeam_runner::services::site::apply_commands;
 use multibeam_text::join_with_and;
 use multibeam_text::shell::flag_with_value;
 
-use crate::args::deploy::DeployArgs;
+use crate::args::DeployArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::terminal::print_text;

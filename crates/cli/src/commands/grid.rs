@@ -13,7 +13,6 @@ use multibeam_runner::services::connect;
 use multibeam_runner::services::served::RunClient;
 use multibeam_runner::suites::cache;
 
-use crate::args::added_flags::AddedFlags;
 use crate::args::{ColorChoice, GridArgs};
 use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
@@ -23,14 +22,10 @@ use crate::view::job_summary::append_job_summary;
 
 /// Shows the test history and recent changes. With `--gate`, the exit status reports regressions and inconclusive
 /// results.
-pub(super) fn run(
-    args: &GridArgs,
-    added_flags: &AddedFlags,
-    color: ColorChoice,
-) -> Result<Exit, CliError> {
+pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let known_failures = past::read_known_failures(args.notes.as_deref())?;
     let mut results = read_results(args)?;
-    if let Some(name) = &added_flags.run_name {
+    if let Some(name) = &args.run_name {
         past::select_runs_named(&mut results, name)?;
     }
     if let Some(path) = &args.notes {
@@ -53,7 +48,7 @@ pub(super) fn run(
     let grid = Grid::new(&results, &filter, &known_failures, thresholds, now().0);
     past::ensure_filter_matches(&grid, &results, &filter)?;
     let gate_report = GateReport::new(&grid, &results, &filter, &known_failures);
-    let gate_report = if added_flags.strict { gate_report.into_strict() } else { gate_report };
+    let gate_report = if args.strict { gate_report.into_strict() } else { gate_report };
     if let Some(path) = &args.html {
         let report_links = past::ReportLinks::of(&results, args.location.results_dir(), path);
         let link = |column: &Column, test: Option<&str>| report_links.link(column, test);

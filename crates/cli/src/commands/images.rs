@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::path::Path;
 
-use multibeam_images::internal::mirror_release;
+use multibeam_images::mirror_release;
 use multibeam_images::{
     ImageError, MirrorEvent, MirrorOutcome, MirrorRequest, MirrorTarget, PlannedCopy, images_in,
     mirror, mirror_planned, plan_copies,

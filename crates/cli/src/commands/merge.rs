@@ -4,7 +4,6 @@ use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::shards::Merge;
 
-use crate::args::added_flags::AddedFlags;
 use crate::args::{ColorChoice, MergeArgs};
 use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
@@ -14,18 +13,11 @@ use crate::terminal::{print_note, print_text};
 use crate::view::DisplayOptions;
 
 /// Merges the results of several jobs into one run, and prints its summary.
-pub(super) fn run(
-    args: MergeArgs,
-    added_flags: &AddedFlags,
-    color: ColorChoice,
-) -> Result<Exit, CliError> {
-    let MergeArgs { paths, results, durations, targets, json } = args;
+pub(super) fn run(args: MergeArgs, color: ColorChoice) -> Result<Exit, CliError> {
+    let MergeArgs { paths, results, durations, targets, json, notes, run_file } = args;
     let merge = Merge { paths, results, targets, durations };
-    let outcome = merge.perform_with_run_file(
-        added_flags.run_file.as_deref(),
-        added_flags.notes.as_deref(),
-        &stderr_notices(),
-    )?;
+    let outcome =
+        merge.perform_with_run_file(run_file.as_deref(), notes.as_deref(), &stderr_notices())?;
     if json {
         // Read `run.json` from disk, because `outcome.summary` also counts the tests of plugins and the file does not.
         let run_json = RunResults::in_directory(outcome.directory.path().to_owned())?.summary;

@@ -35,11 +35,7 @@ use crate::view::plan::{PlanView, count_duration_sources, html, json, text};
 
 /// Shows how long a run should take, without starting it. Discovers each target's specs, estimates their durations from
 /// earlier runs, and simulates the run. For `--processes auto`, it also estimates how many processes can run at once.
-pub(super) fn run(
-    args: &PlanArgs,
-    skips_idle_waits: bool,
-    color: ColorChoice,
-) -> Result<Exit, CliError> {
+pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let mode = args.mode.map(Into::into);
     let sharding = Sharding { shard: None, durations: args.durations.clone() };
     let builder = args
@@ -47,7 +43,7 @@ pub(super) fn run(
         .build_run(args.file.as_ref())
         .mode(mode)
         .shard(sharding)
-        .skip_idle_waits(skips_idle_waits);
+        .skip_idle_waits(args.skip_idle_waits);
     let loading = async {
         let (mut run_file, shard_settings) =
             builder.notices(stderr_notices()).preview(PathChecks::SUITES).await?;
@@ -84,7 +80,7 @@ pub(super) fn run(
         });
         per_target.enumerate().collect()
     };
-    let durations = build_estimators(skips_idle_waits);
+    let durations = build_estimators(args.skip_idle_waits);
     let build_scenario = |catalogs: &BTreeMap<usize, &Catalog>,
                           durations: &BTreeMap<usize, DurationEstimator>| {
         forecast_scenario(run, |target| {

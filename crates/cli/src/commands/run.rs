@@ -7,7 +7,6 @@ use multibeam_runner::{Control, DetachedRun, InCluster, ProbeMode, Run};
 use multibeam_state::{Phase, observe_phase};
 use multibeam_web::{WebDataSource, WebServer, serve_during};
 
-use crate::args::added_flags::AddedFlags;
 use crate::args::{ColorChoice, RunArgs};
 use crate::default_results::{can_be_read_twice, with_run_file_hint};
 use crate::error::{CliError, Exit};
@@ -19,11 +18,7 @@ use crate::terminal::{print_line, print_note};
 use crate::view::DisplayOptions;
 
 /// Starts a new run from a run file or from the failures of an earlier run, or resumes one.
-pub(super) async fn run(
-    args: RunArgs,
-    added_flags: AddedFlags,
-    color: ColorChoice,
-) -> Result<Exit, CliError> {
+pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliError> {
     reject_spec_without_rerun(&args)?;
     if args.detach && args.web.is_some() {
         return Err(CliError::input("--detach exits immediately, so it cannot serve the web UI")
@@ -38,9 +33,9 @@ pub(super) async fn run(
     let display = DisplayOptions { json: args.json, plain: args.plain, color };
     // With signal handlers installed, Ctrl-C would not interrupt a blocking read from a terminal or a pipe. If an input
     // is such a stream, install the handlers only after reading that input.
-    let inputs = [&args.file, &added_flags.notes, &args.shards.durations];
+    let inputs = [&args.file, &args.notes, &args.shards.durations];
     let can_handle_signals = inputs.into_iter().flatten().all(|path| can_be_read_twice(path));
-    let (run, control) = (build_run(&args, added_flags)?, Control::default());
+    let (run, control) = (build_run(&args)?, Control::default());
     let mut signals = can_handle_signals.then(Signals::new).transpose()?;
     let run = stop_on_signal(&mut signals, &control, run.resolve_for_start(&control)).await?;
     let mut signals = Some(signals.map_or_else(Signals::new, Ok)?);
@@ -66,7 +61,7 @@ pub(super) async fn run(
 
 /// Translates the flags into the runner's `Run` builder. `at` sets the run's location: its results directory and
 /// coordinator.
-fn build_run(args: &RunArgs, mut added_flags: AddedFlags) -> Result<Run, CliError> {
+fn build_run(args: &RunArgs) -> Result<Run, CliError> {
     let selects_nothing =
         args.selection.is_empty() && args.mode.is_none() && args.plugins.plugin.is_empty();
     let run = match (&args.rerun_failed, &args.file) {
@@ -87,9 +82,14 @@ fn build_run(args: &RunArgs, mut added_flags: AddedFlags) -> Result<Run, CliErro
     // Without a run file, `run` already has the clusters from `args.selection`.
     let clusters =
         args.file.as_ref().map(|_| (&args.selection.clusters).into()).unwrap_or_default();
-    let run = run.only_target(added_flags.target.take(), clusters);
-    let run = added_flags
-        .apply(run)
+    let run = run
+        .only_target(args.target.clone(), clusters)
+        .confirm_failures(args.confirm_failures)
+        .confirm_specs(args.confirm_specs)
+        .confirm_timeout(args.confirm_timeout)
+        .repeat(args.repeat)
+        .notes(args.notes.clone())
+        .skip_idle_waits(args.skip_idle_waits)
         .at((&args.location).into())
         .mode(args.mode.map(Into::into))
         .seed(args.seed)
@@ -165,14 +165,10 @@ mod tests {
     fn each_flag_is_stored_or_concerns_only_the_terminal() {
         let stored_settings = |line: String| {
             let words = format!("multibeam run --suite s {line}");
-            let (cli, added) =
-                crate::args::parse(words.split_whitespace().map(Into::into).collect()).ok()?;
+            let cli = Cli::try_parse_from(words.split_whitespace()).ok()?;
             let Command::Run(args) = cli.command else { return None };
             let selection = multibeam_runner::Selection::from(&args.selection);
-            Some((
-                build_run(&args, added).unwrap().stored_options().unwrap(),
-                format!("{selection:?}"),
-            ))
+            Some((build_run(&args).unwrap().stored_options().unwrap(), format!("{selection:?}")))
         };
         let exempt_flags: Vec<&str> = INVOCATION_FLAGS
             .split(' ')
@@ -197,12 +193,6 @@ mod tests {
                 });
             assert!(is_stored, "--{flag} is dropped");
         }
-    }
-
-    #[test]
-    fn parsing_into_cli_rejects_added_flags() {
-        let refused = Cli::try_parse_from(["multibeam", "run", "--repeat", "3"]).unwrap_err();
-        assert!(refused.to_string().contains("--repeat"), "{refused}");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use multibeam_files::output::Stdout;
 use multibeam_rt::drain::Signals;
-use multibeam_switching::{Tool, internal};
+use multibeam_switching::{Tool, run_command_line};
 
 use crate::args::RawArgs;
 use crate::error::{CliError, Exit, OrExitStatus as _};
@@ -21,7 +21,7 @@ async fn run_tool(tool: Tool, args: RawArgs) -> Result<bool, CliError> {
     let mut out = Stdout;
     let notices = stderr_notices();
     tokio::select! {
-        result = internal::run_command_line(tool, &args, env!("MULTIBEAM_VERSION"), &mut out, &notices) => Ok(result?),
+        result = run_command_line(tool, &args, env!("MULTIBEAM_VERSION"), &mut out, &notices) => Ok(result?),
         _ = signals.recv() => {
             let cleanup_command = if tool == Tool::Sonobuoy { "sonobuoy delete" } else { "hydrophone --cleanup" };
             Err(CliError::environment("interrupted")

@@ -8,8 +8,8 @@ use crate::args::WorkerArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 
-/// Runs a worker until it is asked to stop. `registry` is the image registry from `--registry`.
-pub(super) async fn run(args: WorkerArgs, registry: Option<String>) -> Result<Exit, CliError> {
+/// Runs a worker until it is asked to stop.
+pub(super) async fn run(args: WorkerArgs) -> Result<Exit, CliError> {
     let settings = Settings {
         cluster: args.cluster,
         kubeconfig: args.kubeconfig,
@@ -29,6 +29,6 @@ pub(super) async fn run(args: WorkerArgs, registry: Option<String>) -> Result<Ex
         admin: args.admin,
         tls: (&args.tls).into(),
     };
-    serve_with_registry(settings, registry.as_deref(), &stderr_notices()).await?;
+    serve_with_registry(settings, args.registry.as_deref(), &stderr_notices()).await?;
     Ok(Exit::SUCCESS)
 }

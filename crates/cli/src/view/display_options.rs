@@ -22,8 +22,6 @@ pub(crate) struct DisplayOptions {
     pub(crate) color: ColorChoice,
 }
 
-// === impl DisplayOptions ===
-
 impl DisplayOptions {
     /// The style of standard output.
     pub(crate) fn style(self) -> Style {

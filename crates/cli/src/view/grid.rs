@@ -228,9 +228,9 @@ fn push_cause(cause: &NewFailureGroup, columns: usize, lines: &mut Vec<Line>) {
 mod tests {
     use std::collections::BTreeMap;
 
-    use multibeam_compare::input::{Outcome, Target};
     use multibeam_grid::{Column, GridQuery, KnownFailureNotes, Results, TrendThresholds};
     use multibeam_model::SpecState;
+    use multibeam_reader::outcomes::{Outcome, Target};
 
     use super::*;
 

@@ -58,7 +58,6 @@ pub struct LiveView<W: Write> {
 
 impl LiveView<Stdout> {
     /// A view on standard output, which must be a terminal. The message of a panic appears below it.
-    #[must_use]
     pub fn stdout(style: Style) -> Self {
         Self::on_stdout(io::stdout(), style)
     }

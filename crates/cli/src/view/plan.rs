@@ -56,8 +56,6 @@ pub(crate) struct ProcessRow<'a> {
     pub(crate) bars: Vec<&'a GroupExecution>,
 }
 
-// === impl PlanView ===
-
 impl<'a> PlanView<'a> {
     /// The assumptions of the forecast, printed below every plan.
     pub(crate) fn assumptions(&self) -> String {

@@ -370,7 +370,13 @@ fn the_live_view_redraws_in_place_below_persistent_notes() {
         assert!(text.contains("!") && text.contains("will be run again"), "{text}");
         let note = text.find("press Ctrl-C again").unwrap();
         assert!(note < text.find("nightly  20260101").unwrap(), "{text}");
-        let expected = multibeam_view::layout::render(&status, at(75.0), 97, 29, Style::PLAIN);
+        let expected = multibeam_view::layout::render_live_view(
+            &live(&status),
+            at(75.0),
+            97,
+            29,
+            Style::PLAIN,
+        );
         assert!(text.ends_with(&expected.join("\n")), "{text}");
         assert!(!screen.cursor_hidden && screen.wraps, "a killed program leaves no mess");
     }
@@ -442,4 +448,14 @@ fn wrap(line: &str, columns: usize) -> Vec<String> {
         return vec![String::new()];
     }
     chars.chunks(columns).map(|chunk| chunk.iter().collect()).collect()
+}
+
+fn live(status: &RunStatus) -> multibeam_results::summary::Summary<'_> {
+    multibeam_results::summary::Summary::from_live_status(std::borrow::Cow::Borrowed(status))
+}
+
+/// The summary of a run that has no result files.
+fn summary(status: &RunStatus, results: Option<&str>, style: Style) -> String {
+    let (details, report) = Default::default();
+    multibeam_view::summary::render_summary(&live(status), &details, &report, results, style)
 }

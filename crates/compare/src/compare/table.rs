@@ -10,7 +10,7 @@ use multibeam_reader::trend::TestObservation;
 use super::{CompareError, TargetHistory, TargetSummary};
 use crate::bits::TargetSet;
 use crate::history::{FailureTrend, SpecRunResult, classify_trend};
-use crate::input::{Outcome, Run, Target};
+use multibeam_reader::outcomes::{Outcome, Run, Target};
 
 /// A matrix of outcomes, with one row per test and one column per target.
 pub(super) struct OutcomeTable<'a> {
@@ -42,8 +42,6 @@ pub(super) struct Test<'a> {
     /// Whether the test belongs in the table: a spec that passed or failed, or a suite node that failed.
     is_counted: bool,
 }
-
-// === impl OutcomeTable ===
 
 impl<'a> OutcomeTable<'a> {
     pub(super) fn new(runs: &'a [Run], earlier: &'a [Run]) -> Result<Self, CompareError> {
@@ -157,8 +155,6 @@ impl<'a> OutcomeTable<'a> {
         summaries.collect()
     }
 }
-
-// === impl Test ===
 
 impl Test<'_> {
     /// The states and messages of its failures.

@@ -4,8 +4,8 @@ use multibeam_model::outcome::SpecState;
 use proptest::prelude::*;
 
 use super::*;
-use crate::input::{Outcome, Target};
 use crate::show::{html, json, markdown, text};
+use multibeam_reader::outcomes::{Outcome, Target};
 
 fn failed(message: &str) -> Outcome {
     Outcome::Failed { state: SpecState::Failed, message: message.to_owned() }

@@ -57,8 +57,6 @@ type TargetsByValue<'a> = BTreeMap<Option<&'a str>, TargetSet>;
 /// A term's rank, the number of values of its label, the term, and its targets. The two numbers are the sort key.
 type RankedTerm = (usize, usize, Term, TargetSet);
 
-// === impl EquivalentTerms ===
-
 impl EquivalentTerms {
     /// Whether every label key in `other`'s terms also occurs in these terms.
     pub(super) fn can_replace(&self, other: &Self) -> bool {
@@ -66,8 +64,6 @@ impl EquivalentTerms {
         other.terms.iter().all(|term| has_key(&term.key))
     }
 }
-
-// === impl LabelPredicate ===
 
 impl LabelPredicate {
     /// Simple predicates have a low rank, and are preferred.

@@ -10,7 +10,6 @@ use super::{Rerun, RunCoverage, TargetTimeline};
 /// Checks whether a run with `size` tests looks truncated: it has less than half the median of recent runs. If so,
 /// returns that median. `earlier_sizes` is sorted newest first. Older runs are ignored, because users may have reduced
 /// the selection on purpose.
-#[must_use]
 pub fn usual_size_if_truncated(
     size: usize,
     earlier_sizes: &[usize],

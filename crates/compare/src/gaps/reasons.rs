@@ -10,7 +10,6 @@ use multibeam_reader::roster::{
 use crate::message::mask_variable_parts;
 
 /// The specs that skipped themselves, grouped by reason. `roster` lists all specs of a run.
-#[must_use]
 pub fn skipped_by_reason(roster: &SpecRoster) -> Vec<SkippedSpecs> {
     group_by_reason(roster.no_result_causes.iter().filter_map(|(name, cause)| match cause {
         NoResultCause::Skipped(reason) => Some((name.as_str(), reason.as_str())),

@@ -46,7 +46,6 @@ pub enum SelectedOutcome<'a> {
 
 /// Joins names into one NUL-separated string. This saves memory: a suite has thousands of unselected specs, and runs
 /// with the same selection can share the string.
-#[must_use]
 pub fn pack_names(names: &BTreeSet<String>) -> String {
     names.iter().fold(String::new(), |mut text, name| {
         text.push_str(name);

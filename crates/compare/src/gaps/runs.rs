@@ -11,7 +11,7 @@ use multibeam_reader::{
 
 use super::{CoverageGaps, RunCoverage, SelectedOutcome, TargetTimeline, pack_names};
 use crate::compare::{CompareError, Comparison, compare};
-use crate::input::{Outcome, Target};
+use multibeam_reader::outcomes::{Outcome, Target};
 
 /// Compares the targets of `all_runs`. The first `earlier_count` runs serve only as history. `allowed_labels` restricts
 /// the target labels that may be used to explain failures.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use multibeam_model::outcome::SpecState;
 
 use crate::compare::{Comparison, compare};
-use crate::input::{Outcome, Run, Target};
+use multibeam_reader::outcomes::{Outcome, Run, Target};
 
 const IPVS_FAILING_SPEC: &str = "[sig-network] Services should serve [Conformance]";
 

@@ -6,8 +6,8 @@ use maud::{Markup, html};
 use multibeam_model::markdown::code;
 use multibeam_pages::{Column, State, card, collapsible, escape_unprintable, table};
 use multibeam_reader::roster::SkippedSpecs;
-use multibeam_text::internal::to_sentence;
 use multibeam_text::plural;
+use multibeam_text::to_sentence;
 
 use super::text::{Line, Tone};
 use super::words::{count, format_times, list};
@@ -26,7 +26,6 @@ const MAX_MARKDOWN_SPECS: usize = 20;
 const MAX_HTML_SPECS: usize = 500;
 
 /// The heading for a group, such as `18 specs have stopped running in ipvs`, where `ipvs` is a target.
-#[must_use]
 pub fn stopped_specs_headline(group: &StoppedSpecGroup) -> String {
     let specs = group.specs.len();
     let predicate = match group.cause {
@@ -39,7 +38,6 @@ pub fn stopped_specs_headline(group: &StoppedSpecGroup) -> String {
 }
 
 /// Why and since when specs do not run: `since night-3, skipped itself: needs two nodes`.
-#[must_use]
 pub fn describe_stop_cause(group: &StoppedSpecGroup) -> String {
     let cause_text = match group.cause {
         NotRunCause::Skipped => plural(group.specs.len(), "skipped itself", "skipped themselves"),
@@ -68,7 +66,6 @@ fn spec_label(spec: &StoppedSpec) -> String {
 }
 
 /// The skip reason of a group, or a placeholder if its specs gave none.
-#[must_use]
 pub fn skip_reason_text(group: &SkippedSpecs) -> &str {
     if group.reason.is_empty() { "no reason is given" } else { &group.reason }
 }
@@ -92,7 +89,6 @@ fn overflow_note(total: usize, shown: usize, noun: &str) -> Option<String> {
 }
 
 /// The lines for a terminal. Each section starts with an empty line.
-#[must_use]
 pub fn terminal_lines(gaps: &CoverageGaps) -> Vec<Line> {
     let mut out = Vec::new();
     let mut push = |tone, text: String| out.push(vec![(tone, text)]);
@@ -149,7 +145,6 @@ pub fn terminal_lines(gaps: &CoverageGaps) -> Vec<Line> {
 }
 
 /// Sections of Markdown about the specs that have stopped running, and those that run nowhere.
-#[must_use]
 pub fn markdown(gaps: &CoverageGaps) -> String {
     let mut out = String::new();
     let bullets = |names: Vec<String>| -> String {
@@ -185,7 +180,6 @@ pub fn markdown(gaps: &CoverageGaps) -> String {
 
 /// A card for each group of specs that have stopped running. If `select_gate_failures` is true, only the groups that
 /// fail the strict CI gate (`multibeam grid --gate`) are shown; otherwise only the others.
-#[must_use]
 pub fn stopped_spec_cards(gaps: &CoverageGaps, select_gate_failures: bool) -> Markup {
     let groups = Vec::from_iter(
         gaps.stopped
@@ -211,7 +205,6 @@ pub fn stopped_spec_cards(gaps: &CoverageGaps, select_gate_failures: bool) -> Ma
 
 /// The HTML for gaps that do not fail the CI gate: specs that the known-failures file excuses, specs deleted from the
 /// suite, specs that run in no target, and per-target skips.
-#[must_use]
 pub fn informational_gaps(gaps: &CoverageGaps) -> Markup {
     let skips = html! {
         @for target in &gaps.skips {
@@ -237,7 +230,6 @@ pub fn informational_gaps(gaps: &CoverageGaps) -> Markup {
 }
 
 /// An expandable list of specs for each skip reason.
-#[must_use]
 pub fn skipped_specs_html(groups: &[SkippedSpecs]) -> Markup {
     html! {
         @for group in groups.iter().take(MAX_GROUPS) {

@@ -9,7 +9,7 @@ use multibeam_pages::{
     Column, Page, State, badge, card, code_block, collapsible, definition_list, escape_unprintable,
     filter_input, state_cell, table, verdict_banner,
 };
-use multibeam_text::internal::to_sentence;
+use multibeam_text::to_sentence;
 
 use super::gaps::{informational_gaps, stopped_spec_cards};
 use super::words::{self, count, list};
@@ -18,14 +18,11 @@ use crate::explain::Explanation;
 use crate::gaps::CoverageGaps;
 
 /// Renders the comparison as HTML.
-#[must_use]
 pub fn page(comparison: &Comparison) -> String {
     page_with_gaps(comparison, &CoverageGaps::default())
 }
 
 /// Like [`page`], with a section on the specs that did not run.
-#[doc(hidden)]
-#[must_use]
 pub fn page_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
     let has_no_failures = comparison.groups.is_empty();
     let state = if has_no_failures { State::Passed } else { State::Failed };

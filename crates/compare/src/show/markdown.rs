@@ -13,14 +13,11 @@ const MESSAGE_LINES: usize = 12;
 
 /// Renders the whole comparison. Text from test reports is put in code spans and blocks, so that it cannot inject
 /// Markdown.
-#[must_use]
 pub fn write(comparison: &Comparison) -> String {
     write_with_gaps(comparison, &CoverageGaps::default())
 }
 
 /// Like [`write()`], with sections on the specs that did not run.
-#[doc(hidden)]
-#[must_use]
 pub fn write_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
     let mut out = String::from("## What differs between the targets\n\n");
     let scope = words::describe_scope(comparison);

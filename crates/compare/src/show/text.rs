@@ -36,7 +36,6 @@ pub enum Tone {
 pub type Line = Vec<(Tone, String)>;
 
 /// The whole comparison.
-#[must_use]
 pub fn lines(comparison: &Comparison) -> Vec<Line> {
     let mut out = vec![vec![(Tone::Plain, words::describe_scope(comparison))], Line::new()];
     write_targets_table(comparison, &mut out);

@@ -4,7 +4,6 @@
 pub use multibeam_text::count;
 
 use crate::compare::{Comparison, FailingSpec, FailureGroup, TargetHistory, UnstableSpec};
-pub use crate::compat::show_words_names::*;
 use crate::explain::{Condition, Explanation};
 use crate::history::FailureTrend;
 
@@ -23,7 +22,6 @@ pub struct Sentences {
 }
 
 /// Joins items as in English: `a`, `a and b`, `a, b, and c`.
-#[must_use]
 pub fn list(items: &[String]) -> String {
     multibeam_text::join_with_and(items)
 }
@@ -60,7 +58,6 @@ pub(super) fn describe_result(comparison: &Comparison) -> String {
 }
 
 /// Puts the explanation of a group's failures into words.
-#[must_use]
 pub fn describe_explanation(group: &FailureGroup) -> Sentences {
     let (failing, passing) = (group.failing.len(), group.passing.len());
     match &group.explanation {
@@ -151,7 +148,6 @@ fn all_or_only(number: usize, noun: &str) -> String {
 }
 
 /// Describes how a spec's failures compare with earlier runs, with one phrase per trend. Empty without earlier runs.
-#[must_use]
 pub fn describe_history(spec: &FailingSpec) -> Vec<String> {
     describe_trends(&spec.history)
 }
@@ -210,7 +206,6 @@ fn describe_trend(trend: &FailureTrend) -> String {
 }
 
 /// Formats a number of occurrences: `once`, `3 times`.
-#[must_use]
 pub fn format_times(number: usize) -> String {
     if number == 1 { "once".to_owned() } else { format!("{number} times") }
 }

@@ -25,7 +25,6 @@ const MAX_DAYS_EARLY: i32 = 14;
 
 /// A warning that the known test lists do not cover the newest Kubernetes release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename = "Outdated")]
 pub struct OutdatedLists {
     /// The day on which the built-in lists were made.
     #[serde(serialize_with = "serialize_date")]
@@ -40,7 +39,6 @@ pub struct OutdatedLists {
 
 /// Returns a warning if the built-in lists are outdated. `latest` is the latest Kubernetes release, if the caller knows
 /// it. Otherwise the next release is assumed to be out once it is due.
-#[must_use]
 pub fn outdated(today: Date, latest: Option<MinorRelease>) -> Option<OutdatedLists> {
     check_outdated(NEWEST_RELEASE, today, latest)
 }

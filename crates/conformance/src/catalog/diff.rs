@@ -7,7 +7,6 @@ use multibeam_model::same_tests::newest_test_names;
 use serde::Serialize;
 
 use super::{Catalog, Test};
-pub use crate::compat::catalog_diff_names::*;
 
 /// The differences between two lists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -34,7 +33,6 @@ pub struct Change {
 
 /// A test whose text differs between the two lists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename = "Renamed")]
 pub struct RenamedTest {
     /// The `sig-...` that it belongs to in the new list, or an empty string.
     pub sig: String,
@@ -50,7 +48,6 @@ pub struct RenamedTest {
 
 /// Compares two lists. A test counts as renamed if [`newest_test_names`] matches its old text to a different new text,
 /// for example after tags were added, removed, or moved.
-#[must_use]
 pub fn diff(old: &Catalog, new: &Catalog) -> Diff {
     let texts = |catalog| Catalog::tests(catalog).map(|test| test.text.as_str());
     let new_text_by_old = newest_test_names([texts(old).collect::<Vec<_>>(), texts(new).collect()]);
@@ -76,15 +73,11 @@ pub fn diff(old: &Catalog, new: &Catalog) -> Diff {
     diff
 }
 
-// === impl Change ===
-
 impl Change {
     fn new(test: &Test) -> Self {
         Self { sig: test.sig().to_owned(), test: test.clone() }
     }
 }
-
-// === impl RenamedTest ===
 
 impl RenamedTest {
     fn new(from: &Test, to: &Test) -> Self {

@@ -33,7 +33,6 @@ const MAX_DROPPED_PER_RELEASE: usize = 4;
 pub const OFFICIAL_LIST_HINT: &str = "`multibeam verify --online` without a mirror gets the official list, and `--required` takes it as a file";
 
 /// The list that decides whether results can be certified.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct RequiredTests {
     /// The tests.
@@ -47,7 +46,6 @@ pub struct RequiredTests {
 
 impl KnownCatalogs {
     /// The built-in lists plus the lists in a cache directory, which need not exist.
-    #[must_use]
     pub fn in_cache(cache: &Path) -> Self {
         let directory = cache.join("required-tests");
         let releases = |directory: &Path| {
@@ -68,8 +66,6 @@ impl KnownCatalogs {
     /// The CNCF's conformance bot has one list for each minor release, from the head of the release branch. So the
     /// patch number is ignored, and the newest official list wins. Among unofficial lists the longest wins, because a
     /// fork may omit tests.
-    #[doc(hidden)]
-    #[must_use]
     pub fn choose_authoritative(
         &self,
         minor: Option<MinorRelease>,
@@ -91,8 +87,6 @@ impl KnownCatalogs {
     }
 
     /// The built-in list of a release, or else the newest one from Kubernetes' own registry.
-    #[doc(hidden)]
-    #[must_use]
     pub fn official_list(&self, minor: MinorRelease) -> Option<Catalog> {
         let mut cached = self.official.iter().rev().filter(|release| release.minor == minor);
         cached.find_map(|release| self.read(*release)).or_else(|| Catalog::built_in(minor))
@@ -121,8 +115,6 @@ impl KnownCatalogs {
     /// The cache path for the list that a suite of this version prints, and the list already cached there, if any.
     /// `None` if `version` is not a plain `vX.Y.Z` newer than the built-in lists, or if the cache has an official list
     /// that must not be replaced.
-    #[doc(hidden)]
-    #[must_use]
     pub fn cache_entry(
         &self,
         version: &str,
@@ -139,7 +131,6 @@ impl KnownCatalogs {
 
     /// The list of a release. Patch releases only drop tests, so an earlier patch release's list can substitute for a
     /// later one's. Without a patch number, the earliest list is used.
-    #[must_use]
     pub fn get(&self, release: impl Into<Release>) -> Option<Catalog> {
         let release = release.into();
         let mut cached = self.cached.iter().copied().filter(|cached| cached.minor == release.minor);
@@ -155,7 +146,6 @@ impl KnownCatalogs {
 
     /// The version of the suite binary to run to obtain the list of `release`. `None` if the list is already known, or
     /// if the release is older than the built-in lists: those suites cannot print a list.
-    #[must_use]
     pub fn suite_version_to_query(&self, release: Release) -> Option<String> {
         let is_known = match release.patch {
             Some(_) => self.read(release).is_some(),
@@ -165,8 +155,6 @@ impl KnownCatalogs {
     }
 
     /// Like [`Self::suite_version_to_query`], but also if no list of the minor release is known to be official.
-    #[doc(hidden)]
-    #[must_use]
     pub fn official_suite_version_to_query(&self, release: Release) -> Option<String> {
         match self.official_list(release.minor) {
             Some(_) => self.suite_version_to_query(release),
@@ -175,26 +163,22 @@ impl KnownCatalogs {
     }
 
     /// The newest release that is known to be out.
-    #[must_use]
     pub fn newest_release(&self) -> MinorRelease {
         self.newest_with_list().max(age::NEWEST_RELEASE)
     }
 
     /// The newest release with a list.
-    #[must_use]
     pub fn newest_with_list(&self) -> MinorRelease {
         self.cached.last().map_or_else(built_in::newest_release, |cached| cached.minor)
     }
 
     /// Returns a warning if these lists are outdated. `latest` is the latest Kubernetes release, if the caller knows
     /// it. Otherwise the next release is assumed to be out once it is due.
-    #[must_use]
     pub fn outdated(&self, today: Date, latest: Option<MinorRelease>) -> Option<OutdatedLists> {
         age::check_outdated(self.newest_release(), today, latest)
     }
 
     /// A message that names [`Self::newest_release`], and the file or date that this information comes from.
-    #[must_use]
     pub fn source_of_newest(&self) -> String {
         match self.cached.last().filter(|cached| cached.minor > age::NEWEST_RELEASE) {
             Some(cached) => format!(
@@ -254,8 +238,16 @@ mod tests {
     use super::*;
     use crate::catalog::Test;
 
+    /// Where a list that is neither built in nor cached would be cached.
+    fn place_for(lists: &KnownCatalogs, version: &str) -> Option<PathBuf> {
+        lists
+            .cache_entry(version, false)
+            .filter(|(_, cached)| cached.is_none())
+            .map(|(path, _)| path)
+    }
+
     fn write_cached_list(cache: &Path, version: &str, content: &str) {
-        let path = KnownCatalogs::in_cache(cache).place_for(version).unwrap();
+        let path = place_for(&KnownCatalogs::in_cache(cache), version).unwrap();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
     }
@@ -361,7 +353,7 @@ mod tests {
             MinorRelease::new(1, 81)
         );
         for version in ["v1.80.2", "v1.37.0", "v1.81.0-rc.1", "v1.81.0+k3s1", "v1.81", "../x"] {
-            assert_eq!(lists.place_for(version), None, "{version}");
+            assert_eq!(place_for(&lists, version), None, "{version}");
         }
     }
 }

@@ -38,7 +38,6 @@ pub struct Counts {
 }
 
 /// Counts the tests of a list. `expected_duration` looks up a test's duration by its full name.
-#[must_use]
 pub fn stats(catalog: &Catalog, expected_duration: impl Fn(&str) -> Duration) -> Stats {
     let mut total = CountsAccumulator::default();
     let mut sigs: BTreeMap<&str, CountsAccumulator> = BTreeMap::new();

@@ -28,26 +28,22 @@ impl Test {
     }
 
     /// The release that promoted the test to conformance.
-    #[must_use]
     pub fn promoted_in(&self) -> Option<MinorRelease> {
         self.releases().min()
     }
 
     /// Whether the test had been promoted to conformance by release `minor`. A test without a valid release is also
     /// required, which is the safer default.
-    #[must_use]
     pub fn is_required(&self, minor: MinorRelease) -> bool {
         self.promoted_in().is_none_or(|promoted| promoted <= minor)
     }
 
     /// The `sig-...` that the test belongs to, or an empty string.
-    #[must_use]
     pub fn sig(&self) -> &str {
         sig(&self.text)
     }
 
     /// Whether the text has a tag, such as `Serial`.
-    #[must_use]
     pub fn has_tag(&self, tag: &str) -> bool {
         tags(&self.text).any(|candidate| candidate == tag)
     }

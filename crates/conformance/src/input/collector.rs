@@ -47,8 +47,6 @@ pub(super) struct EvidenceCollector {
     path_bytes: usize,
 }
 
-// === impl FileRole ===
-
 impl FileRole {
     /// The role of a file with this name. Like the CNCF's bot, this ignores case. Any `junit*.xml` is accepted, because
     /// not all test runners call the file `junit_01.xml`.
@@ -84,8 +82,6 @@ impl FileRole {
         }
     }
 }
-
-// === impl EvidenceCollector ===
 
 impl EvidenceCollector {
     pub(super) fn new(root: String, mode: JunitMode) -> Self {

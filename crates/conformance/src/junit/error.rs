@@ -55,7 +55,6 @@ pub enum JunitError {
 
 impl JunitError {
     /// Line, from 1; `None` if the file itself cannot be read.
-    #[must_use]
     pub fn line(&self) -> Option<u64> {
         match self {
             Self::Xml { line, .. }

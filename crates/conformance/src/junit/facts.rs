@@ -95,7 +95,6 @@ impl Junit {
     }
 
     /// The first property with this name in any suite, with its line.
-    #[must_use]
     pub fn property(&self, name: &str) -> Option<(&str, u64)> {
         let properties = self.suites.iter().flat_map(|suite| &suite.properties);
         let mut matching = properties.filter(|(key, ..)| key == name);
@@ -113,8 +112,6 @@ fn check_byte_limit(kept_bytes: usize, line: u64) -> Result<(), JunitError> {
     })
 }
 
-// === impl SuiteFacts ===
-
 impl SuiteFacts {
     fn count(&mut self, case: &Case) {
         let counts = &mut self.counted;
@@ -129,38 +126,31 @@ impl SuiteFacts {
     }
 }
 
-// === impl Case ===
-
 impl Case {
     /// Whether the CNCF's bot regards the case as a conformance test.
-    #[must_use]
     pub fn is_conformance(&self) -> bool {
         self.name.contains(CONFORMANCE_TAG)
     }
 
     /// Whether the case is a spec, and not a suite node such as `BeforeSuite`.
-    #[must_use]
     pub fn is_spec(&self) -> bool {
         is_spec(&self.name)
     }
 
     /// The name that the CNCF's bot looks up in the list of required tests. The `[It] ` prefix is removed. Some tools
     /// escape names twice, so leftover entities such as `&#39;` are decoded.
-    #[must_use]
     pub fn conformance_name(&self) -> String {
         conformance_name(&self.name)
     }
 }
 
 /// Whether a case with this name is a spec, and not a suite node such as `BeforeSuite`.
-#[must_use]
 pub fn is_spec(name: &str) -> bool {
     let tag = name.strip_prefix('[').and_then(|rest| rest.split_once(']'));
     !tag.is_some_and(|(tag, _)| multibeam_ginkgo::report::NodeType::from_word(tag).is_suite_level())
 }
 
 /// Converts the name of a JUnit case to the form that the list of required tests uses.
-#[must_use]
 pub fn conformance_name(name: &str) -> String {
     let name = name.strip_prefix("[It] ").unwrap_or(name);
     if !name.contains(['&', '\'']) {

@@ -65,8 +65,6 @@ pub(super) struct XmlParser<R> {
     pub(super) capture: TextCapture,
 }
 
-// === impl XmlParser ===
-
 impl<R: Read> XmlParser<R> {
     pub(super) fn new(input: R) -> Self {
         Self {
@@ -289,8 +287,6 @@ fn check_length(length: usize, line: u64) -> Result<(), JunitError> {
     }
     Err(JunitError::Limit { line, what: format!("a tag of more than {MAX_XML_TAG_BYTES} bytes") })
 }
-
-// === impl Tag ===
 
 impl Tag {
     /// Adds bytes to the value that is being read. They must be complete characters.

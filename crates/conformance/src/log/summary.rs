@@ -26,8 +26,6 @@ pub struct Counts {
     pub skipped: u64,
 }
 
-// === impl Summary ===
-
 impl Summary {
     /// Parses a line that starts with `SUCCESS! -` or `FAIL! -`.
     pub(super) fn parse(line: u64, text: &str) -> Self {
@@ -41,8 +39,6 @@ impl Summary {
         self
     }
 }
-
-// === impl Counts ===
 
 impl Counts {
     /// Reads `402 Passed | 0 Failed | ...`; `None` if it is something else.

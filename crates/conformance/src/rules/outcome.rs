@@ -39,13 +39,11 @@ pub struct Finding {
 
 impl Outcome {
     /// Whether a violation of the rule fails the verification. Warnings do so only if `strict` is set.
-    #[must_use]
     pub fn affects_verdict(&self, strict: bool) -> bool {
         strict || self.rule.info().level == Level::Error
     }
 
     /// The violations of the rule, if any.
-    #[must_use]
     pub fn findings(&self) -> &[Finding] {
         match &self.status {
             Status::Broken(findings) => findings,
@@ -57,8 +55,6 @@ impl Outcome {
 /// Collects the outcomes.
 #[derive(Default)]
 pub(super) struct OutcomeSink(Vec<Outcome>);
-
-// === impl OutcomeSink ===
 
 impl OutcomeSink {
     pub(super) fn add(&mut self, rule: Rule, status: Status) {
@@ -95,8 +91,6 @@ impl OutcomeSink {
         self.0
     }
 }
-
-// === impl Finding ===
 
 impl Finding {
     /// A finding that is not tied to a file.

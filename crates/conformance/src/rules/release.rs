@@ -12,15 +12,12 @@ use crate::request::Request;
 const QUALIFYING_OLDER_RELEASES: u16 = 2;
 
 /// The releases that can be certified: `latest` and the two before it.
-#[must_use]
 pub fn certifiable_releases(latest: MinorRelease) -> BTreeSet<MinorRelease> {
     (0..=QUALIFYING_OLDER_RELEASES).map(|count| latest.earlier_by(count)).collect()
 }
 
 /// Checks whether `claimed` can be certified. Unless the request lists the certifiable releases, they are derived from
 /// `request.latest` or, if that is unset, from `newest_known`.
-#[doc(hidden)]
-#[must_use]
 pub fn check_release_qualifies(
     claimed: MinorRelease,
     request: &Request,

@@ -54,7 +54,6 @@ macro_rules! rules {
             pub const ALL: &'static [Self] = &[$(Self::$rule,)*];
 
             /// The description of the rule.
-            #[must_use]
             pub fn info(self) -> &'static Info {
                 match self {
                     $(Self::$rule => &Info {
@@ -174,7 +173,16 @@ rules! {
         "run without a skip: required tests must not be skipped, and other tests need not be";
     RunDry "run-dry" Error Instructions,
         "the results are those of one real and complete run",
-        "run all tests once and to their end, on one build of Kubernetes and without --skip-idle-waits, and merge any shards";
+        "run all tests to their end, without --skip-idle-waits";
+    RunShard "run-shard" Error Instructions,
+        "the results are not those of a single shard",
+        "merge all shards of the run";
+    RunRepeat "run-repeat" Error Instructions,
+        "the run started each test once, and is no rerun of failures",
+        "run all tests, without --repeat and --rerun-failed";
+    RunBuilds "run-builds" Error Instructions,
+        "all tests ran on one build of Kubernetes",
+        "run all tests again, and do not upgrade or replace the cluster meanwhile";
     LogReadable "log-readable" Error Instructions,
         "e2e.log is a text file",
         "submit the log as the run wrote it, in UTF-8";
@@ -209,7 +217,6 @@ rules! {
 
 impl Rule {
     /// The rule with this name.
-    #[must_use]
     pub fn from_id(id: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|rule| rule.info().id == id)
     }

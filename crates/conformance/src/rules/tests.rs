@@ -13,13 +13,16 @@ use crate::catalog::{RequiredTests, Test};
 use crate::junit::{Case, CaseState, Header, Junit, JunitCaseCounts, SuiteFacts};
 
 /// Rules that need the content of the file.
-const CONTENT_RULES: [Rule; 6] = [
+const CONTENT_RULES: [Rule; 9] = [
     Rule::JunitCounters,
     Rule::TestsPassed,
     Rule::TestsOnce,
     Rule::TestsOther,
     Rule::RunSkip,
     Rule::RunDry,
+    Rule::RunShard,
+    Rule::RunRepeat,
+    Rule::RunBuilds,
 ];
 
 /// Rules that also need the list of required tests.
@@ -267,6 +270,16 @@ fn check_skip_options(
 /// Rejects dry runs, runs on several builds, and runs in which `--skip-idle-waits` put placeholder pods in place of
 /// cluster add-ons.
 fn check_dry_run(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
+    // Only the summary of a run shows these, so the caller adds their violations.
+    sink.check(Rule::RunShard, |_| {});
+    sink.check(Rule::RunRepeat, |_| {});
+    let labelled = |label: &str, message: &str| {
+        let (labels, line) = junit.property("SuiteLabels")?;
+        labels.contains(label).then(|| Finding::at(file.to_owned(), line, message))
+    };
+    sink.check(Rule::RunBuilds, |findings| {
+        findings.extend(labelled(SEVERAL_BUILDS_LABEL, SEVERAL_BUILDS_REASON))
+    });
     let Some((value, line)) = junit.property("DryRun") else {
         return sink.mark_not_checked(&[Rule::RunDry], NO_SUITE_OPTIONS);
     };
@@ -275,15 +288,7 @@ fn check_dry_run(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
             let message = format!("DryRun is {value:?}");
             findings.push(Finding::at(file.to_owned(), line, message));
         }
-        let Some((labels, line)) = junit.property("SuiteLabels") else { return };
         let idle_waits = "the run had --skip-idle-waits, so placeholder pods stood in for add-ons";
-        for (label, message) in [
-            (multibeam_model::idle_waits::LABEL, idle_waits),
-            (SEVERAL_BUILDS_LABEL, SEVERAL_BUILDS_REASON),
-        ] {
-            findings.extend(
-                labels.contains(label).then(|| Finding::at(file.to_owned(), line, message)),
-            );
-        }
+        findings.extend(labelled(multibeam_model::idle_waits::LABEL, idle_waits));
     });
 }

@@ -9,8 +9,6 @@ use std::path::{Path, PathBuf};
 use multibeam_proto::MAX_FILE_BYTES;
 use multibeam_rt::walk::files_below;
 
-pub use crate::compat::files_folder_names::*;
-
 /// The subdirectory for the files that a suite writes into its report directory.
 pub const SUITE_FILES_DIRECTORY: &str = "files";
 
@@ -58,8 +56,6 @@ pub struct TargetFileWriter {
 
 impl TargetFileWriter {
     /// Opens the directory at this path. Existing files count towards the limits.
-    #[must_use]
-    #[doc(hidden)]
     pub fn open(directory: PathBuf) -> Self {
         let used = SUBDIRECTORIES.map(|subdirectory| {
             let subdirectory = directory.join(subdirectory);

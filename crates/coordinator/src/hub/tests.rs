@@ -203,6 +203,7 @@ fn run_setup(run: &str, clusters: &[&str]) -> RunSetup {
     };
     let spec = RunSpec {
         name: run.into(),
+        known_failures: Vec::new(),
         certified: false,
         mode: None,
         rerun_of: None,
@@ -223,7 +224,6 @@ fn run_setup(run: &str, clusters: &[&str]) -> RunSetup {
         pods: None,
     };
     RunSetup {
-        known_failures: Default::default(),
         expected_durations: Default::default(),
         run: RunId(run.into()),
         spec,

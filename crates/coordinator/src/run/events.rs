@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use multibeam_ginkgo::catalog::SpecIndex;
-use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_ginkgo::disposition::SpecDisposition;
 use multibeam_history::should_record_duration;
 use multibeam_model::event::EventKind;
 use multibeam_model::link::ProcessEvent;

@@ -98,8 +98,6 @@ enum InitialForecastStage {
     TotalDuration(SimulatedRun),
 }
 
-// === impl ForecastRequest ===
-
 impl ForecastRequest {
     /// The CPU priority at which to compute the forecast. From highest to lowest, the priorities are `Tenth`,
     /// `SmallShare`, and `Leftovers`.
@@ -137,8 +135,6 @@ impl ForecastRequest {
         }
     }
 }
-
-// === impl Forecasts ===
 
 impl Forecasts {
     /// Creates the state before any target has a plan. A `recovered` run (resumed or taken over) gets no initial
@@ -227,8 +223,6 @@ impl Forecasts {
         }
     }
 }
-
-// === impl ActiveRun ===
 
 impl ActiveRun {
     /// Passes a target's plan and scheduling hints to the forecasts and the scheduler.

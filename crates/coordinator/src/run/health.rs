@@ -14,7 +14,7 @@ impl ActiveRun {
     /// Makes the scheduler monitor the health of a target's clusters. Known failures do not count against a cluster.
     pub(super) fn monitor_cluster_health(&mut self, target: TargetId, catalog: &Catalog) {
         let mut known_failures = BTreeSet::new();
-        if let Some(names) = self.known_failures.by_target.get(target.0 as usize) {
+        if let Some(names) = self.spec.known_failures.get(target.0 as usize) {
             let specs = catalog.spec_list();
             let indices = names.iter().flat_map(|name| specs.resolve(name, NameSource::User));
             known_failures

@@ -16,8 +16,6 @@ pub(super) struct SpecDurationCollector {
     completed: BTreeMap<TargetId, Vec<(SpecIndex, Duration)>>,
 }
 
-// === impl SpecDurationCollector ===
-
 impl SpecDurationCollector {
     /// Adds a spec that has ended.
     pub(super) fn add(&mut self, attempt: AttemptId, spec: SpecIndex, duration: Duration) {

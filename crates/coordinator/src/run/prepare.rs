@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::command::Decision;
-use multibeam_model::compat::Round;
 use multibeam_model::event::{EventKind, Work};
 use multibeam_model::link::{
     ClusterIdentity, CoordinatorMessage, DiscoverySummary, Prepare, PrepareError,
 };
 use multibeam_model::load::AUTO;
 use multibeam_model::plan::TargetPlan;
+use multibeam_model::round::Round;
 use multibeam_model::run::TargetSpec;
 use multibeam_model::{ClusterId, GroupId, Moment, TargetId, Timestamp, WorkerId};
 use multibeam_text::release::MinorRelease;

@@ -33,16 +33,12 @@ struct AwaitedWorker {
     stopped: bool,
 }
 
-// === impl SilentWorkers ===
-
 impl SilentWorkers {
     /// Whether a worker of one of these clusters may still reconnect.
     pub(super) fn expects_reconnect_in(&self, clusters: &[u32]) -> bool {
         self.awaited.values().any(|awaited| clusters.contains(&awaited.cluster.0))
     }
 }
-
-// === impl ActiveRun ===
 
 impl ActiveRun {
     /// After a takeover, starts waiting for the workers whose processes may be alive. The takeover's `patience` is how

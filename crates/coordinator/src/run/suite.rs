@@ -52,8 +52,6 @@ enum SuiteMismatch {
     OtherSpecs(WorkerId),
 }
 
-// === impl ActiveRun ===
-
 impl ActiveRun {
     /// Chooses a target's suite binary, if enough workers have reported their digests. Then accepts or refuses each
     /// worker that has reported.
@@ -151,8 +149,6 @@ impl ActiveRun {
         spec.clusters.iter().map(voters_in_cluster).sum()
     }
 }
-
-// === impl TargetState ===
 
 impl TargetState {
     /// Checks a worker's suite against the one that the run started with or that the run file specifies.

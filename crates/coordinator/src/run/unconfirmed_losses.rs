@@ -23,8 +23,6 @@ struct Loss {
     given_up: bool,
 }
 
-// === impl UnconfirmedAttempts ===
-
 impl UnconfirmedAttempts {
     /// Notes decisions that are on their way to the ledger.
     pub(super) fn track_decisions(&mut self, decisions: &[Decision]) {
@@ -44,8 +42,6 @@ impl UnconfirmedAttempts {
         self.0.contains_key(&attempt)
     }
 }
-
-// === impl ActiveRun ===
 
 impl ActiveRun {
     /// Handles a finished ledger write: shows its `events`, and passes the ledger's replies (`inputs`) to the

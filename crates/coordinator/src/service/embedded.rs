@@ -13,21 +13,18 @@ use crate::messages::HubMessage;
 impl CoordinatorService {
     /// Declares that no suite process of an earlier coordinator can be alive, so a resume need not wait for any.
     #[must_use]
-    #[doc(hidden)]
     pub fn without_predecessors(self) -> Self {
         Self { has_predecessors: false, ..self }
     }
 
     /// Adds timing history that is not in the ledger.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_timing_history(self, history: History) -> Self {
         Self { extra_history: Arc::new(history), ..self }
     }
 
     /// Dates a new run from `created_at` instead of its submission.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_run_created_at(self, created_at: Option<Timestamp>) -> Self {
         Self { run_created_at: created_at, ..self }
     }
@@ -48,7 +45,6 @@ impl CoordinatorService {
     }
 
     /// Kills the suite processes of a stopped run that are still cleaning up. The run stays open.
-    #[doc(hidden)]
     pub async fn cut_teardown_short(&self, run: RunId) {
         if let Ok(hub) = self.hub.require_active() {
             // Without an active coordinator, the processes are killed when their worker's lease expires.
@@ -58,7 +54,6 @@ impl CoordinatorService {
 
     /// Pauses all timeouts while `stalls` is true, that is, while the ledger waits for its disk. Suite processes are
     /// blocked on the ledger during a stall, and must not time out because of it.
-    #[doc(hidden)]
     pub async fn pause_timeouts_on_stalls(self, mut stalls: watch::Receiver<bool>) {
         while let (Ok(()), Ok(hub)) = (stalls.changed().await, self.hub.require_active()) {
             let is_stalled = *stalls.borrow();
@@ -68,7 +63,6 @@ impl CoordinatorService {
     }
 
     /// Allows resuming a complete run, which is needed if Multibeam exited before it had written all result files.
-    #[doc(hidden)]
     #[must_use]
     pub fn resume_complete_runs(self, is_allowed: bool) -> Self {
         Self { resumes_complete_runs: is_allowed, ..self }

@@ -11,11 +11,11 @@ use tonic::Status;
 
 use super::{CoordinatorService, fail_on_refusal};
 use crate::clock::wall_time;
-use crate::compat;
 use crate::expected_durations::ExpectedDurations;
 use crate::messages::HubMessage;
 use crate::run::RunSetup;
-use crate::spec::{parse_known_failures, parse_run_spec};
+use crate::spec::parse_run_spec;
+use crate::stored;
 use crate::survivors::SurvivingProcesses;
 use crate::takeover::load_catalogs;
 
@@ -40,7 +40,7 @@ impl CoordinatorService {
         let expected_durations =
             ExpectedDurations::load(&self.hub.ledger, &self.extra_history, &spec).await?;
         let mut catalogs = load_catalogs(&self.hub.ledger, &record, |_| true).await?;
-        compat::enable_version_queries(&mut spec, &catalogs);
+        stored::enable_version_queries(&mut spec, &catalogs);
         // Only complete targets keep their catalogs (lists of specs). The specs of other targets are listed again,
         // because their suites may have changed.
         catalogs.retain(|id, _| record.targets[id].end.as_ref().is_some_and(is_complete));
@@ -79,7 +79,6 @@ impl CoordinatorService {
             run: run.clone(),
             spec,
             expected_durations,
-            known_failures: parse_known_failures(&record.spec),
             seed: record.seed,
             created_at: record.created,
             resumed_at: record.resumed.last().copied(),

@@ -33,7 +33,6 @@ pub trait CatalogFilter: Debug + Send + Sync {
 impl CoordinatorService {
     /// Makes a single-run coordinator run only the specs that `filter` keeps.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_catalog_filter(self, filter: Option<Arc<dyn CatalogFilter>>) -> Self {
         Self { spec_filter: filter, ..self }
     }

@@ -23,7 +23,6 @@ pub struct Change {
 
 /// The operations that tests use in only one of `before` and `after`. A change in conformance coverage is not listed
 /// again as a change in general coverage.
-#[must_use]
 pub fn changes(before: &[OperationCoverage], after: &[OperationCoverage]) -> Vec<Change> {
     let mut sides: BTreeMap<&str, [Option<&OperationCoverage>; 2]> = BTreeMap::new();
     for (side, coverage) in [before, after].into_iter().enumerate() {
@@ -49,7 +48,6 @@ pub fn changes(before: &[OperationCoverage], after: &[OperationCoverage]) -> Vec
 }
 
 /// The stable operations that a release added, and that need a conformance test.
-#[must_use]
 pub fn new_operations(
     coverage: &[OperationCoverage],
     release: MinorRelease,
@@ -59,7 +57,6 @@ pub fn new_operations(
 
 /// The new operations that fail the CI coverage gate: they have no conformance test, and no temporary exemption
 /// (`pending`).
-#[must_use]
 pub fn gate_failures(
     coverage: &[OperationCoverage],
     release: MinorRelease,

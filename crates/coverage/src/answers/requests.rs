@@ -8,7 +8,6 @@ use crate::store::{Store, StoreError, encode_release};
 
 /// One test's requests for one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename = "Touch")]
 pub struct OperationUsage {
     /// The test's name. Empty for requests that the suite sent outside of any test.
     pub test: String,

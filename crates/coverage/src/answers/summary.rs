@@ -25,7 +25,6 @@ pub struct Counts {
 
 /// The counts for one API category or object kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename = "Part")]
 pub struct NamedCounts {
     /// Its name.
     pub name: String,
@@ -74,7 +73,6 @@ impl Counts {
 }
 
 /// Counts the operations of a release.
-#[must_use]
 pub fn summary(scope: Scope, coverage: &[OperationCoverage]) -> Summary {
     let level = |level: &str| {
         Counts::from_operations(coverage.iter().filter(|row| row.level == level && !row.custom))

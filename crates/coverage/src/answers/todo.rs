@@ -3,7 +3,6 @@
 use super::OperationCoverage;
 
 /// Describes the request that a test must send to cover the operation.
-#[must_use]
 pub fn suggest_test(operation: &OperationCoverage) -> String {
     let kind = match operation.kind.as_str() {
         "" => return format!("ask for {}", operation.path),

@@ -28,13 +28,11 @@ pub struct BuiltInOperation {
 }
 
 /// The operations of all releases that are built in.
-#[must_use]
 pub fn all_built_in() -> Vec<BuiltInOperation> {
     TABLE.lines().skip(1).flat_map(parse_row).collect()
 }
 
 /// The operations of a release; none if it is not built in.
-#[must_use]
 pub fn built_in(release: MinorRelease) -> Vec<Operation> {
     let mut entries = all_built_in();
     entries.retain(|entry| entry.releases.contains(&release));
@@ -42,7 +40,6 @@ pub fn built_in(release: MinorRelease) -> Vec<Operation> {
 }
 
 /// The releases that are built in, the oldest first.
-#[must_use]
 pub fn built_in_releases() -> Vec<MinorRelease> {
     let release_cells = TABLE.lines().skip(1).filter_map(|line| line.split('\t').nth(1));
     release_cells.flat_map(parse_release_ranges).collect::<BTreeSet<_>>().into_iter().collect()

@@ -28,7 +28,6 @@ pub struct ExcludedOperation {
 
 /// The operations that need no conformance test in a release. A release without its own list uses the list of the next
 /// newer release that has one, or else the newest list.
-#[must_use]
 pub fn excluded_operations(release: MinorRelease) -> Vec<ExcludedOperation> {
     let Some(list) = exclusion_list_release(release) else { return Vec::new() };
     let entries = rows().filter_map(|row| match row[..] {

@@ -28,8 +28,6 @@ pub struct ParseDurationError {
     hint: String,
 }
 
-// === impl HumanDuration ===
-
 impl HumanDuration {
     /// A whole number of seconds.
     pub const fn from_secs(seconds: u64) -> Self {
@@ -111,8 +109,6 @@ impl<'de> Deserialize<'de> for HumanDuration {
         text.parse().map_err(de::Error::custom)
     }
 }
-
-// === impl ParseDurationError ===
 
 impl ParseDurationError {
     /// How to write a duration.

@@ -25,8 +25,6 @@ pub struct ParseSizeError {
     hint: String,
 }
 
-// === impl ByteSize ===
-
 impl ByteSize {
     /// A whole number of MiB.
     pub const fn from_mib(mib: u64) -> Self {
@@ -85,8 +83,6 @@ impl<'de> Deserialize<'de> for ByteSize {
         text.parse().map_err(de::Error::custom)
     }
 }
-
-// === impl ParseSizeError ===
 
 impl ParseSizeError {
     /// How to write a size.

@@ -106,13 +106,11 @@ impl Node {
     }
 
     /// Whether the node is null: `null`, `~`, or no text at all.
-    #[must_use]
     pub fn is_null(&self) -> bool {
         self.unquoted_text().is_some_and(is_null)
     }
 
     /// The text of an unquoted scalar.
-    #[doc(hidden)]
     pub fn unquoted_text(&self) -> Option<&str> {
         match &self.kind {
             Kind::Scalar { text, plain: true, .. } => Some(text),
@@ -121,14 +119,11 @@ impl Node {
     }
 
     /// Describes the node for a message of the form "expected X, found Y".
-    #[doc(hidden)]
     pub fn describe_type(&self) -> &'static str {
         self.node_type().description()
     }
 
     /// Whether YAML reads the node as a number of any kind.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_number(&self) -> bool {
         self.node_type() == NodeType::Number
     }
@@ -144,7 +139,6 @@ impl Node {
 
     /// The span of the first character of a scalar's text. `None` if the text was written with escapes or on several
     /// lines.
-    #[doc(hidden)]
     pub fn literal_text_start(&self) -> Option<Span> {
         match &self.kind {
             Kind::Scalar { verbatim: Some(_), .. } => Some(self.substring_span(0, 1)),
@@ -154,7 +148,6 @@ impl Node {
 
     /// The span of `length` characters of a scalar's text, starting at character `from`. Falls back to the whole
     /// scalar's span if the text was written with escapes or on several lines.
-    #[doc(hidden)]
     pub fn substring_span(&self, from: usize, length: usize) -> Span {
         match &self.kind {
             Kind::Scalar { verbatim: Some(offset), .. } => {

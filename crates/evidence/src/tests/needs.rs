@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::NANOS_PER_SECOND;
 use crate::cause::{FailureObservations, ReportedFailure, explain_failure};
 use crate::objects::{unmet_requirement_in_object, unmet_requirements_in_pods};
-use crate::record::EvidenceFile;
+use crate::record::Evidence;
 use crate::store::Resource;
 use crate::tests::{at, pod, snapshot, store};
 
@@ -74,14 +74,13 @@ fn a_restriction_counts_only_if_another_program_has_made_it() {
 fn title(name: &str, message: &str, checks: &[Value]) -> String {
     let spec = json!({"name": name, "from": 100 * NANOS_PER_SECOND, "namespaces": ["own"], "pods": [{"name": "web", "node": "a", "state": "Running"}]});
     let file = json!({"format": 1, "spec": spec, "checkups": checks});
-    let EvidenceFile { evidence, requirements: needs } =
-        EvidenceFile::read(file.to_string().as_bytes()).unwrap();
+    let evidence = Evidence::read(file.to_string().as_bytes()).unwrap();
     let observations = FailureObservations {
         spec: evidence.spec.as_ref().unwrap(),
         cluster: &evidence,
         unmet: &[],
-        requirement_checks: &needs.requirement_checks,
-        suspected_faults: needs.suspected_faults.as_ref(),
+        requirement_checks: &evidence.requirement_checks,
+        suspected_faults: evidence.suspected_faults.as_ref(),
     };
     explain_failure(
         name,
@@ -137,9 +136,9 @@ fn a_fault_suspected_near_the_failure_is_the_likely_cause_for_matching_specs() {
             "follows": [], "followKinds": [], "specs": "", "advice": "", "isMinor": false});
         let suspicions = json!({"since": since * 1_000, "at": 999_000, "faults": [fault], "unmet": [{"kind": "host-ports"}]});
         let file = json!({"format": 1, "cluster": "west", "spec": spec, "suspicions": suspicions});
-        let EvidenceFile { evidence, requirements: needs } =
-            &EvidenceFile::read(file.to_string().as_bytes()).unwrap();
-        let (spec, suspicions) = (evidence.spec.as_ref().unwrap(), needs.suspected_faults.as_ref());
+        let evidence = &Evidence::read(file.to_string().as_bytes()).unwrap();
+        let (spec, suspicions) =
+            (evidence.spec.as_ref().unwrap(), evidence.suspected_faults.as_ref());
         let observations = FailureObservations {
             spec,
             cluster: evidence,

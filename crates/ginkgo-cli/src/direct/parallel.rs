@@ -23,7 +23,7 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_redact::SecretCleaner;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind, clock};
-use multibeam_worker::internal::{RpcConnection, StderrPipe};
+use multibeam_worker::{RpcConnection, StderrPipe};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe;
 use tokio::net::{TcpListener, TcpStream};

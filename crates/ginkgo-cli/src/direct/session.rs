@@ -17,7 +17,7 @@ use multibeam_ginkgo::report::{
 };
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_text::ci::escape_ci_commands;
-use multibeam_worker::internal::{shorten_crash_output, split_at_crash};
+use multibeam_worker::{shorten_crash_output, split_at_crash};
 use serde_json::value::RawValue;
 
 use super::counter::{GroupCounter, MIN_LONG_GROUP_TIME};

@@ -12,7 +12,7 @@ use multibeam_ginkgo::spec::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind, clock};
-use multibeam_worker::internal::shorten_crash_output;
+use multibeam_worker::shorten_crash_output;
 use tokio::net::unix::pipe;
 
 use super::filter::OutputFilter;

@@ -8,7 +8,7 @@ use multibeam_ginkgo::render::MemorySource;
 use multibeam_model::outcome::Verdict;
 use multibeam_report::foreign;
 use multibeam_report::input::Run;
-use multibeam_report::page::page;
+use multibeam_report::page::render_standalone;
 use multibeam_results::layout::HTML_REPORT;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::files::{read_limited, write_creating_dirs};
@@ -91,7 +91,7 @@ impl<'a> SuiteCache<'a> {
             remove_old_runs(&self.directory, |_| true);
         }
         write_creating_dirs(&self.html_report_path, |out| {
-            Ok(out.write_all(self.filter.redact_html(page(&run)).as_bytes())?)
+            Ok(out.write_all(self.filter.redact_html(render_standalone(&run, &[])).as_bytes())?)
         })?;
         Ok(run.summary.verdict)
     }

@@ -39,8 +39,6 @@ impl From<&SuiteConfig> for Filters {
 
 impl SuiteOptions {
     /// Whether specs are selected by a focus or a skip, and by nothing else.
-    #[doc(hidden)]
-    #[must_use]
     pub fn selects_only_by_text(&self) -> bool {
         let is_filter_flag =
             |arg: &String| parse_flag(arg).is_some_and(|(name, _)| FILTER_FLAGS.contains(&name));

@@ -3,7 +3,6 @@
 use super::parse_flag;
 
 /// How often Ginkgo can run a failing spec, according to the arguments of the suite. The default is 1.
-#[must_use]
 pub fn flake_attempts(args: &[String]) -> u32 {
     let mut attempts = 1;
     for (index, arg) in args.iter().enumerate() {

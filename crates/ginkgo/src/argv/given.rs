@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::parse_flag;
-pub use crate::compat::argv_given_names::*;
 
 /// The file with the complete JSON report in the report directory of Kubernetes' suite.
 pub const COMPLETE_JSON: &str = "ginkgo/report.json";
@@ -13,7 +12,6 @@ pub const COMPLETE_JUNIT: &str = "ginkgo/report.xml";
 
 /// The report file flags that `multibeam ginkgo` passes on to suite processes, except to processes that only list
 /// specs.
-#[doc(hidden)]
 pub const REPORT_FLAGS: [&str; 2] = ["ginkgo.json-report", "ginkgo.junit-report"];
 
 /// Removes the flags with these names, and returns their values in order.
@@ -42,7 +40,6 @@ pub fn take_switch(args: &mut Vec<String>, names: &[&str]) -> Option<bool> {
 }
 
 /// The value of the last flag with this name.
-#[must_use]
 pub fn last_flag_value(args: &[String], name: &str) -> Option<String> {
     take_flag_values(&mut args.to_vec(), &[name]).pop()
 }
@@ -67,19 +64,16 @@ pub fn replace_values(args: &mut [String], mut replace: impl FnMut(&str, &str) -
 }
 
 /// Whether Kubernetes' suite writes [`COMPLETE_JSON`] and [`COMPLETE_JUNIT`]. A single flag enables both.
-#[must_use]
 pub fn wants_complete_reports(args: &[String]) -> bool {
     take_switch(&mut args.to_vec(), &["report-complete-ginkgo"]) == Some(true)
 }
 
 /// The name of the JUnit file in a report directory.
-#[must_use]
 pub fn junit_name(prefix: &str) -> String {
     format!("junit_{prefix}01.xml")
 }
 
 /// Parses a boolean as Go does.
-#[must_use]
 pub fn parse_go_bool(text: &str) -> Option<bool> {
     match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
@@ -89,7 +83,6 @@ pub fn parse_go_bool(text: &str) -> Option<bool> {
 }
 
 /// Parses a Go duration, such as `1h30m` or `1.5s`. It must not be negative.
-#[must_use]
 pub fn parse_go_duration(text: &str) -> Option<Duration> {
     let is_number_char = |c: char| c.is_ascii_digit() || c == '.';
     let (mut unparsed, mut total) = (text.strip_prefix('+').unwrap_or(text), Duration::ZERO);

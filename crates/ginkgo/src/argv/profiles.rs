@@ -18,12 +18,9 @@ const PROFILE_FILE_FLAGS: [&str; 7] = [
 
 impl SuiteOptions {
     /// The flags that name a profile.
-    #[doc(hidden)]
     pub const PROFILE_FLAGS: [&str; 7] = PROFILE_FILE_FLAGS;
 
     /// The same options, but with `suffix` at the end of the name of each profile.
-    #[must_use]
-    #[doc(hidden)]
     pub fn with_profile_suffix(&self, suffix: &str) -> Self {
         let mut options = self.clone();
         for (index, name, value) in flag_values(&self.args) {
@@ -35,7 +32,6 @@ impl SuiteOptions {
     }
 
     /// The path of the coverage profile, if one is requested. A relative path starts in the suite's working directory.
-    #[must_use]
     pub fn cover_profile(&self) -> Option<PathBuf> {
         let last_value = |flag_name: &str| {
             let values = flag_values(&self.args).filter(|(_, name, _)| *name == flag_name);

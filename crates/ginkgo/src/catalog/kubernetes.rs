@@ -15,7 +15,6 @@ const POD_BINDING_SPECS: [&str; 2] = ["HostPort validates", "Should recreate evi
 
 impl Catalog {
     /// Whether the suite is Kubernetes' own, whatever its file is called.
-    #[must_use]
     pub fn is_kubernetes(&self) -> bool {
         !self.required_tests.is_empty() || self.suite_description == KUBERNETES_SUITE
     }
@@ -49,8 +48,6 @@ impl Catalog {
     }
 
     /// The strictest concurrency limit among the selected specs of `group`. A group's specs are scheduled together.
-    #[doc(hidden)]
-    #[must_use]
     pub fn built_in_limit(&self, group: &[SpecIndex]) -> Option<BuiltInLimit> {
         if !self.is_kubernetes() {
             return None;
@@ -66,8 +63,6 @@ impl Catalog {
     }
 
     /// Whether a spec has its cluster to itself: it is serial, or in a disruptive group of Kubernetes' suite.
-    #[must_use]
-    #[doc(hidden)]
     pub fn runs_exclusively(&self, spec: SpecIndex) -> bool {
         match self.spec(spec).placement {
             Placement::Serial(_) => true,

@@ -8,8 +8,6 @@ use super::Catalog;
 impl Catalog {
     /// The groups that have selected specs, with only those specs. Group ids are those that results are stored under:
     /// first the parallel groups, in Ginkgo's order, then the serial groups.
-    #[must_use]
-    #[doc(hidden)]
     pub fn planned_groups(&self) -> Vec<PlannedGroup> {
         let groups = self.groups.iter().chain(&self.serial_groups);
         let planned = (0..).map(GroupId).zip(groups).map(|(id, specs)| {

@@ -63,7 +63,6 @@ impl GoRng {
 }
 
 /// The numbers below `length` in the order that `seed` gives.
-#[must_use]
 pub fn permutation(seed: i64, length: usize) -> Vec<usize> {
     let mut rng = GoRng::new(seed);
     let mut order = vec![0; length];

@@ -20,7 +20,6 @@ pub struct GroupTimings {
 
 impl GroupTimings {
     /// The timings of a run in which every spec has a report. A group that did not run keeps its `earlier` duration.
-    #[must_use]
     pub fn from_run(run: &ProbeOutcome, earlier: &Self) -> Self {
         let order = ObservedOrder::as_reported(run);
         let container_guesses =
@@ -44,7 +43,6 @@ impl GroupTimings {
 
     /// The expected duration of each parallel group, in Ginkgo's order for `suite`. Empty if the suite's spec count has
     /// changed, or if the suite uses `SpecPriority`.
-    #[must_use]
     pub fn expected_durations(&self, suite: &SuiteHeader) -> Vec<Duration> {
         let groups = Vec::from_iter(self.groups.iter().map(|(group, _)| *group));
         let has_priorities = groups.iter().any(|group| group.priority != Some(0));

@@ -11,7 +11,6 @@ impl ProbeOutcome {
     }
 
     /// Whether the suite is so small that a probe may skip waiting for Ginkgo's first timed abort poll.
-    #[doc(hidden)]
     pub fn is_small_suite(&self) -> bool {
         self.suite.header.pre_run_stats.total_specs <= HASTY_MAX_SPECS
     }
@@ -27,7 +26,6 @@ impl ProbeOutcome {
 
     /// Whether [`ListedSpec::selected`] is reliable. A stray poll can mark an unselected spec, but no selected spec is
     /// missed. So the marks are correct if their number equals Ginkgo's count of specs that will run.
-    #[doc(hidden)]
     pub fn is_selection_reliable(&self) -> bool {
         let selected = self.specs().filter(|listed| listed.selected).count();
         selected == self.suite.header.pre_run_stats.specs_that_will_run as usize

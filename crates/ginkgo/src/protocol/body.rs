@@ -73,7 +73,6 @@ impl BodyBuffer {
     }
 
     /// Returns the collected body.
-    #[must_use]
     pub fn finish(self) -> ReceivedBody {
         match self.state {
             State::Buffering(buffer) => ReceivedBody { bytes: buffer.into(), cut_at: None },

@@ -68,8 +68,6 @@ pub enum MessageError {
 
 impl MessageError {
     /// Explains to users why the process cannot continue. `ginkgo` is the version that its suite reports.
-    #[doc(hidden)]
-    #[must_use]
     pub fn explain(&self, ginkgo: Option<Version>) -> String {
         match self {
             Self::TooLarge { .. } => self.to_string(),
@@ -146,8 +144,6 @@ impl PeerProtocol {
     }
 
     /// Converts an [`Answer::counter`] to this protocol version. Other answers are returned unchanged.
-    #[must_use]
-    #[doc(hidden)]
     pub fn adapt_counter_answer(self, answer: Answer) -> Answer {
         #[derive(Deserialize)]
         #[serde(rename_all = "PascalCase")]

@@ -111,7 +111,6 @@ pub struct Codec {
 
 impl Codec {
     /// A codec whose JSON is truncated at `body_limit` bytes, as by [`BodyBuffer`].
-    #[must_use]
     pub fn new(body_limit: usize, newer_fields: NewerFieldsPolicy) -> Self {
         let mut types = TypeRegistry::default();
         // An answer without content is sent as an empty `Response` struct, because gob can decode any struct into
@@ -138,8 +137,6 @@ impl Codec {
     }
 
     /// Whether [`Self::decode_call`] can do nothing with `input` until more bytes arrive.
-    #[doc(hidden)]
-    #[must_use]
     pub fn needs_more(input: &[u8]) -> bool {
         matches!(find_message(input), Ok(None))
     }

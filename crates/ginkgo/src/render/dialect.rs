@@ -9,8 +9,6 @@ pub struct ReportDialect {
     version: Version,
 }
 
-// === impl ReportDialect ===
-
 impl ReportDialect {
     /// The oldest version that is rendered exactly.
     pub const OLDEST: Version = Version::new(2, 15, 0);

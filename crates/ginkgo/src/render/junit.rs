@@ -9,7 +9,6 @@ use super::printer::Printer;
 use super::timeline::{self, TimelineDetail};
 use super::xml::{XML_HEADER, XmlWriter};
 use super::{RenderError, ReportDialect, ReportSource, failure, go_text, go_value, order, source};
-pub use crate::compat::render_junit_names::*;
 use crate::report::{SpecReport, SuiteHeader, duration};
 use crate::spec::{SpecState, full_text};
 
@@ -338,8 +337,6 @@ fn outcome(spec: &SpecReport) -> Result<Outcome, RenderError> {
     }
     Ok(Outcome::Failed { element, kind, text })
 }
-
-// === impl CaseCounts ===
 
 impl CaseCounts {
     pub(super) fn new<S: ReportSource + ?Sized>(source: &S) -> Self {

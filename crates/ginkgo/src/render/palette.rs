@@ -35,7 +35,6 @@ pub enum Palette {
 
 impl Palette {
     /// Wraps `text` in the given space-separated styles, such as `red bold`.
-    #[must_use]
     pub fn paint(self, styles: &str, text: impl std::fmt::Display) -> String {
         format!("{}{text}{}", self.escape_codes(styles), self.escape_codes("/"))
     }

@@ -22,8 +22,6 @@ pub(super) struct Printer<W> {
     github_command_ranges: Vec<Range<usize>>,
 }
 
-// === impl Printer ===
-
 impl Printer<Vec<u8>> {
     /// Drains the output, and the byte ranges of its GitHub workflow commands.
     pub(super) fn take_output(&mut self) -> (Vec<u8>, Vec<Range<usize>>) {

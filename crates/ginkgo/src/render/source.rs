@@ -58,8 +58,6 @@ pub struct MemorySource {
     specs: Vec<(SpecSummary, Vec<u8>)>,
 }
 
-// === impl MemorySource ===
-
 impl MemorySource {
     /// A source from a suite header and the JSON of its spec reports.
     ///

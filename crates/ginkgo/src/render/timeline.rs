@@ -164,8 +164,6 @@ fn print_event<W: Write>(
     out.write_block(indent, text)
 }
 
-// === impl TimelineItem ===
-
 impl TimelineItem<'_> {
     fn location(&self) -> &TimelineLocation {
         match self {

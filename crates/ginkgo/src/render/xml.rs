@@ -18,8 +18,6 @@ pub(super) struct XmlWriter<W> {
     childless: bool,
 }
 
-// === impl XmlWriter ===
-
 impl<W: Write> XmlWriter<W> {
     pub(super) fn new(out: W) -> Self {
         Self { out, depth: 0, has_output: false, childless: false }

@@ -11,8 +11,6 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use thiserror::Error;
 
-pub use crate::compat::report_cut_names::*;
-
 /// The name of the report entry that lists what was removed.
 pub const TRUNCATION_ENTRY_NAME: &str = "Multibeam has cut this report";
 
@@ -104,13 +102,11 @@ struct RemovedSpan {
 
 impl ReportTruncator {
     /// Creates a truncator for the report of a spec or suite node that is larger than `limit` bytes.
-    #[must_use]
     pub fn of_spec(limit: usize) -> Self {
         Self::new(limit, limit / 256, 0)
     }
 
     /// Creates a truncator for a suite report that is larger than `limit` bytes. It keeps much less of each spec.
-    #[must_use]
     pub fn of_suite(limit: usize) -> Self {
         Self::new(limit, limit / 8192, 2)
     }
@@ -159,7 +155,6 @@ impl ReportTruncator {
     }
 
     /// Returns the truncated report.
-    #[must_use]
     pub fn finish(self) -> Vec<u8> {
         self.out
     }

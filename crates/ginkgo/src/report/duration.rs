@@ -1,7 +1,5 @@
 //! Go's `time.Duration`: nanoseconds in an `i64`, and the ways Go prints them.
 
-pub use crate::compat::report_duration_names::*;
-
 const SECOND: i64 = 1_000_000_000;
 const MILLISECOND: i64 = 1_000_000;
 

@@ -29,7 +29,6 @@ macro_rules! string_enum {
             }
 
             /// Parses Ginkgo's name for a value. An unknown name gives the zero value.
-            #[must_use]
             pub fn from_word(word: &str) -> Self {
                 match word {
                     $($word => Self::$value,)*

@@ -19,8 +19,6 @@ pub struct FailedProcess {
     pub ended: GoTime,
 }
 
-// === impl FailedProcess ===
-
 impl FailedProcess {
     /// The node name in the report. All processes share one name, because results are matched across runs by name.
     pub const NAME: &str = SUITE_PROCESS;
@@ -34,7 +32,6 @@ impl FailedProcess {
     const MAX_OUTPUT_BYTES: usize = 600;
 
     /// The message for users: the reason, and the last lines of the output.
-    #[must_use]
     pub fn message(reason: &str, output: &str) -> String {
         match last_lines(output.trim_end(), Self::MAX_OUTPUT_BYTES) {
             "" => reason.to_owned(),
@@ -43,7 +40,6 @@ impl FailedProcess {
     }
 
     /// The report, in Ginkgo's JSON.
-    #[must_use]
     pub fn report(&self) -> Vec<u8> {
         let location = json!({"CustomMessage": "outside of specs and suite nodes"});
         let report = json!({
@@ -70,7 +66,6 @@ impl FailedProcess {
 }
 
 /// The last complete lines of `text` that fit into `max_bytes`. If the last line alone is too long, returns its end.
-#[must_use]
 pub fn last_lines(text: &str, max_bytes: usize) -> &str {
     let from = (text.len().saturating_sub(max_bytes)..).find(|index| text.is_char_boundary(*index));
     let tail = from.map_or("", |from| &text[from..]);

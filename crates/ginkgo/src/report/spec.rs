@@ -168,8 +168,6 @@ go_structs! {
     }
 }
 
-// === impl SpecReport ===
-
 impl SpecReport {
     /// Parses the JSON of a spec report.
     ///
@@ -226,8 +224,6 @@ fn flatten_unique<'a>(levels: &'a [Option<Vec<String>>], leaf: &'a [String]) -> 
     out
 }
 
-// === impl Location ===
-
 impl Location {
     /// Whether all fields are empty.
     pub fn is_zero(&self) -> bool {
@@ -245,8 +241,6 @@ impl fmt::Display for Location {
     }
 }
 
-// === impl Failure ===
-
 impl Failure {
     /// Whether this is Go's zero value: the spec neither failed nor called `Skip()`, which Ginkgo also records as a
     /// `Failure`.
@@ -255,14 +249,11 @@ impl Failure {
     }
 
     /// The message, followed by the panic value, which Ginkgo stores separately.
-    #[doc(hidden)]
     pub fn message_with_panic(&self) -> String {
         let parts = [&self.message, &self.forwarded_panic].map(|part| part.trim_end());
         Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join("\n")
     }
 }
-
-// === impl ProgressReport ===
 
 impl ProgressReport {
     /// Whether there is no report.
@@ -270,8 +261,6 @@ impl ProgressReport {
         self.current_node_type == NodeType::Invalid
     }
 }
-
-// === impl Goroutine ===
 
 impl Goroutine {
     /// Whether one of the goroutine's calls is marked as interesting.

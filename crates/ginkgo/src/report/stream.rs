@@ -48,7 +48,6 @@ pub fn read_reports<T: DeserializeOwned>(
 ///
 /// # Errors
 /// As for [`read_reports`].
-#[doc(hidden)]
 pub fn read_raw_reports(
     json: &mut dyn Read,
     on_spec: &mut dyn FnMut(&RawValue),

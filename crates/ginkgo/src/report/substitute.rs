@@ -23,8 +23,6 @@ pub struct SyntheticOutcome {
     pub output: String,
 }
 
-// === impl SyntheticOutcome ===
-
 impl SyntheticOutcome {
     /// Builds a report from the spec's report in a Ginkgo dry run. Fields that describe the spec, such as texts,
     /// locations, and labels, are kept. Fields that describe its execution are replaced.

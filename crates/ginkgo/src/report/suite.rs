@@ -139,8 +139,6 @@ pub fn parse_reports(json: &[u8]) -> Result<Vec<Report>, ReportError> {
     reports.into_iter().map(|raw| Report::parse(raw.get().as_bytes())).collect()
 }
 
-// === impl Report ===
-
 impl Report {
     /// Parses a single `types.Report`, such as the body of `/suite-did-end`.
     ///
@@ -195,8 +193,6 @@ impl Report {
         serde_json::to_vec(&report).map_err(|source| ReportError::Suite { bytes: 0, source })
     }
 }
-
-// === impl SuiteHeader ===
 
 impl SuiteHeader {
     /// Parses a `types.Report` without its spec reports.

@@ -71,8 +71,6 @@ go_structs! {
     }
 }
 
-// === impl SpecSummary ===
-
 impl SpecSummary {
     /// Parses the JSON of a spec report.
     ///

@@ -24,8 +24,6 @@ pub struct GoTime {
     offset: Offset,
 }
 
-// === impl GoTime ===
-
 impl GoTime {
     /// Go's zero time, 1 January of the year 1 in UTC, which means "never".
     pub fn zero() -> Self {
@@ -44,7 +42,6 @@ impl GoTime {
     }
 
     /// The time this many nanoseconds after the beginning of 1970, in UTC.
-    #[must_use]
     pub fn from_unix_nanos(nanos: i64) -> Self {
         let (seconds, subsec_nanos) =
             (nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000));
@@ -122,7 +119,6 @@ impl GoTime {
     }
 
     /// A timestamp for JUnit: date and time, without fraction and offset.
-    #[doc(hidden)]
     pub fn format_for_junit(&self) -> String {
         let wall = self.wall_clock();
         format!(
@@ -138,7 +134,6 @@ impl GoTime {
 
     /// Ginkgo's `GINKGO_TIME_FORMAT`: the month comes first, the year has two digits, and the fraction of a
     /// second up to three digits without trailing zeros.
-    #[doc(hidden)]
     pub fn format_for_console(&self) -> String {
         let wall = self.wall_clock();
         let mut text = format!(

@@ -51,18 +51,12 @@ pub(super) struct TestClassifier<'a> {
     pub(super) thresholds: &'a TrendThresholds,
 }
 
-// === impl State ===
-
 impl State {
     /// Whether the test fails consistently.
-    #[must_use]
-    #[doc(hidden)]
     pub fn fails_consistently(self) -> bool {
         matches!(self, Self::Steady { .. })
     }
 }
-
-// === impl TestClassifier ===
 
 impl TestClassifier<'_> {
     /// Returns the test's state, its number of flakes, and its number of results. Both numbers exclude periods of

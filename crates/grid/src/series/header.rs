@@ -45,12 +45,8 @@ pub enum RunState {
     Broken(String),
 }
 
-// === impl ColumnHeader ===
-
 impl ColumnHeader<'_> {
     /// Whether the run's results are used to classify tests. Those of a broken run are not.
-    #[must_use]
-    #[doc(hidden)]
     pub fn is_counted(&self) -> bool {
         !matches!(self.state, RunState::Broken(_))
     }
@@ -61,11 +57,8 @@ impl ColumnHeader<'_> {
     }
 }
 
-// === impl RunState ===
-
 impl RunState {
     /// Why the run is incomplete or broken, if it is.
-    #[must_use]
     pub fn reason(&self) -> Option<&str> {
         match self {
             Self::Incomplete(reason) | Self::Broken(reason) => Some(reason),

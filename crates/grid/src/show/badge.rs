@@ -16,7 +16,6 @@ const MARGIN: usize = 6;
 
 /// An SVG badge. Its left half has the target's name, or the number of targets if there are several. Its right half has
 /// the worst status among them.
-#[must_use]
 pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
     // Targets that are no longer run do not count.
     let fresh = grid.series.iter().filter(|series| !series.is_stale);
@@ -32,7 +31,6 @@ pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
 
 impl GateReport {
     /// A badge with the verdict of the CI gate (`multibeam grid --gate`).
-    #[must_use]
     pub fn render_badge(&self, grid: &Grid<'_>) -> String {
         let failing: usize = self.blockers.iter().map(|blocker| blocker.tests.len()).sum();
         match self.digest.verdict {

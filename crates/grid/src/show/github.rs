@@ -7,7 +7,6 @@ use multibeam_model::github::{escape_legacy_commands, escape_message, escape_pro
 use multibeam_text::{escape_unprintable, sanitize_line};
 
 use super::words;
-pub use crate::compat::github as write;
 use crate::digest::{TestClassification, Verdict};
 use crate::gate_report::GateReport;
 
@@ -16,7 +15,6 @@ const MAX_ANNOTATIONS: usize = 10;
 
 impl GateReport {
     /// Errors for whatever fails the gate, warnings for whatever may fail it later, and the verdict.
-    #[must_use]
     pub fn github_annotations(&self) -> String {
         let (digest, mut out) = (&self.digest, String::new());
         let failing = digest.tests(TestClassification::Failing).chain(self.old_failures());

@@ -14,13 +14,11 @@ use multibeam_pages::{
     escape_unprintable, filter_input, html, short_duration, sparkline, state_cell, table,
     verdict_banner,
 };
-use multibeam_text::internal::to_sentence;
 use multibeam_text::join_with_and;
+use multibeam_text::to_sentence;
 pub use urls::{encode_url_component, relative_url};
 
 use super::words::{self, count, format_date_time};
-pub use crate::compat::page;
-pub use crate::compat::show_html_names::*;
 use crate::digest::{NewFailureGroup, TargetDigest, TestClassification, Verdict};
 use crate::gate::GateBlocker;
 use crate::gate_report::GateReport;
@@ -50,7 +48,6 @@ pub type ReportUrlLookup<'a> = &'a dyn Fn(&Column, Option<&str>) -> Option<Strin
 
 impl GateReport {
     /// Renders the grid as a self-contained HTML page.
-    #[must_use]
     pub fn render_html(&self, grid: &Grid<'_>, link: ReportUrlLookup<'_>) -> String {
         let digest = &self.digest;
         let state = match digest.verdict {

@@ -68,20 +68,17 @@ struct TestJson<'a> {
 ///
 /// # Panics
 /// Never: all keys of all maps are text.
-#[must_use]
 pub fn grid(grid: &Grid<'_>) -> String {
     pretty(&document(grid))
 }
 
 impl GateReport {
     /// The whole grid as JSON, with the specs that did not run.
-    #[must_use]
     pub fn grid_json(&self, grid: &Grid<'_>) -> String {
         self.json_with(&document(grid))
     }
 
     /// The digest (the summary of the newest runs) as JSON, with the specs that did not run.
-    #[must_use]
     pub fn digest_json(&self) -> String {
         self.json_with(&self.digest)
     }
@@ -117,7 +114,6 @@ fn document<'a>(grid: &'a Grid<'a>) -> GridJson<'a> {
 ///
 /// # Panics
 /// Never: all keys of all maps are text.
-#[must_use]
 pub fn digest(digest: &Digest) -> String {
     pretty(digest)
 }

@@ -7,7 +7,6 @@ use multibeam_compare::show::gaps::describe_stop_cause;
 use multibeam_text::junit::{self, Case, Outcome, Suite};
 
 use super::words;
-pub use crate::compat::junit as write;
 use crate::digest::{TargetDigest, TestClassification, Verdict};
 use crate::gate::GateBlocker;
 use crate::gate_report::GateReport;
@@ -17,7 +16,6 @@ use crate::series::Series;
 
 impl GateReport {
     /// A suite for each target, with a case for each of its tests. The report passes only if the gate does.
-    #[must_use]
     pub fn render_junit(&self, grid: &Grid<'_>) -> String {
         let (digest, old_failures) = (&self.digest, self.old_failures());
         let suites = grid.series.iter().zip(&digest.targets).map(|(series, target_digest)| {

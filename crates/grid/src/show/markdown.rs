@@ -4,10 +4,9 @@ use std::fmt::Write as _;
 
 use multibeam_compare::show::gaps;
 use multibeam_model::markdown::{cell, code, code_block};
-use multibeam_text::internal::capitalize_first;
+use multibeam_text::capitalize_first;
 
 use super::words::{self, count};
-pub use crate::compat::markdown as write;
 use crate::digest::{NewFailureGroup, TestClassification};
 use crate::gate_report::GateReport;
 
@@ -20,7 +19,6 @@ const MAX_TESTS: usize = 100;
 impl GateReport {
     /// Renders the whole report. Text from test results is put in code spans and blocks, so that it cannot inject
     /// Markdown.
-    #[must_use]
     pub fn render_markdown(&self) -> String {
         let digest = &self.digest;
         let mut out = format!("## {}\n\n", capitalize_first(&self.verdict_sentence()));

@@ -8,20 +8,17 @@ use jiff::Timestamp;
 pub use multibeam_compare::show::words::{count, format_times};
 use multibeam_text::{join_with_and, plural};
 
-pub use crate::compat::show_words_names::*;
 use crate::digest::{Change, Digest, TestClassification, TestDigest, Verdict};
 use crate::gate_report::GateReport;
 use crate::series::Status;
 
 /// A time in UTC: `2026-12-24 02:00`.
-#[must_use]
 pub fn format_date_time(nanos: i64) -> String {
     let time = Timestamp::from_nanosecond(i128::from(nanos)).unwrap_or_default();
     time.strftime("%Y-%m-%d %H:%M").to_string()
 }
 
 /// The verdict as a sentence without a period, based only on the digest: the summary of each target's newest runs.
-#[must_use]
 pub fn verdict(digest: &Digest) -> String {
     let failing = digest.tests(TestClassification::Failing);
     let mut tests: Vec<&str> = failing.map(|(_, entry)| entry.test.as_str()).collect();
@@ -45,7 +42,6 @@ pub fn verdict(digest: &Digest) -> String {
 impl GateReport {
     /// The gate's verdict as a sentence without a period. Unlike [`verdict`], it includes what fails only a strict
     /// gate: tests that have always failed, and specs that stopped running.
-    #[must_use]
     pub fn verdict_sentence(&self) -> String {
         if self.is_strict() && self.digest.verdict == Verdict::Passed {
             return "no test fails consistently or has stopped running, except for known ones"
@@ -84,7 +80,6 @@ impl GateReport {
 }
 
 /// Describes a test's recent results.
-#[must_use]
 pub fn describe_test(digest: &TestDigest) -> String {
     let since = digest.since.as_deref().unwrap_or_default();
     match digest.kind {
@@ -112,14 +107,12 @@ pub fn describe_test(digest: &TestDigest) -> String {
 }
 
 /// Describes a change between two runs.
-#[must_use]
 pub fn describe_change(change: &Change) -> String {
     let value = |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
     format!("{}: {} → {}", change.what, value(&change.before), value(&change.now))
 }
 
 /// The heading for tests of a kind.
-#[must_use]
 pub fn heading(kind: TestClassification) -> &'static str {
     match kind {
         TestClassification::Failing => "Regressions",

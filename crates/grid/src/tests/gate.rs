@@ -1,20 +1,24 @@
 //! Tests that every output format of the gate agrees with its exit status.
 
-use multibeam_compare::input::{Outcome, Target};
+use crate::gate_report::GateReport;
 use multibeam_model::SpecState;
+use multibeam_reader::outcomes::{Outcome, Target};
 
 use super::{DAY, add_target, results_of, with_grid, with_queried_grid};
 use crate::digest::{TestClassification, Verdict};
 use crate::query::GridQuery;
 use crate::results::{Column, ColumnStatus, Results};
 use crate::series::Status;
-use crate::show::{github, junit, words};
+use crate::show::words;
 
 /// Checks the verdict, and the numbers of failures and errors in the outputs.
 #[track_caller]
 fn check(results: &Results, verdict: Verdict, failures: usize, errors: usize) {
     with_grid(results, |grid, digest| {
-        let (junit, github) = (junit::write(grid, digest), github::write(digest));
+        let (junit, github) = (
+            GateReport::from(digest).render_junit(grid),
+            GateReport::from(digest).github_annotations(),
+        );
         let counts = (junit.matches("<failure").count(), junit.matches("<error").count());
         assert_eq!((digest.verdict, counts), (verdict, (failures, errors)), "{junit}");
         assert_eq!(github.matches("::error").count(), failures + errors, "{github}");

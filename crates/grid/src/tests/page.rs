@@ -1,12 +1,12 @@
 //! Tests the HTML output of the grid.
 
+use crate::gate_report::GateReport;
 use std::time::Duration;
 
-use multibeam_compare::input::{Outcome, Target};
+use multibeam_reader::outcomes::{Outcome, Target};
 
 use super::{borrowed, matrix, results_of, ten_tests, with_grid};
 use crate::results::{Column, Results};
-use crate::show::html;
 
 #[test]
 fn the_page_has_the_findings_and_only_tests_that_did_not_always_pass() {
@@ -14,7 +14,7 @@ fn the_page_has_the_findings_and_only_tests_that_did_not_always_pass() {
         Some(format!("{}/index.html?find={}", column.run, test.unwrap_or_default()))
     };
     with_grid(&matrix(), |grid, digest| {
-        let page = html::page(grid, digest, &link);
+        let page = GateReport::from(digest).render_html(grid, &link);
         for expected in [
             "1 test has started failing consistently.",
             "1 test fails consistently: mode=ipvs</h3>",
@@ -29,7 +29,7 @@ fn the_page_has_the_findings_and_only_tests_that_did_not_always_pass() {
     let mut tests = ten_tests("PPPFPP");
     tests[9].1 = "PFPPPP".to_owned();
     with_grid(&results_of(&borrowed(&tests)), |grid, digest| {
-        let page = html::page(grid, digest, &|_, _| None);
+        let page = GateReport::from(digest).render_html(grid, &|_, _| None);
         assert_eq!(page.matches(" data-flakes=").count(), 1, "a broken run does not count");
         assert!(page.contains("9 tests never failed"));
     });
@@ -38,10 +38,11 @@ fn the_page_has_the_findings_and_only_tests_that_did_not_always_pass() {
 #[test]
 fn new_failures_are_links_and_each_new_result_has_its_sign() {
     with_grid(&results_of(&[("a", "PPPPPP"), ("b", "PPPPPF")]), |grid, digest| {
-        let page = html::page(grid, digest, &|_, _| None);
+        let page = GateReport::from(digest).render_html(grid, &|_, _| None);
         assert!(page.contains("<li><a href=\"#test-0-1\">b</a>"), "{page}");
         assert!(page.contains("id=\"test-0-1\"") && !page.contains("colspan=\""), "{page}");
-        let page = html::page(grid, digest, &|column, _| Some(column.run.clone()));
+        let page =
+            GateReport::from(digest).render_html(grid, &|column, _| Some(column.run.clone()));
         assert!(page.contains("<li><a href=\"r6\">b</a>"), "{page}");
     });
 }
@@ -53,6 +54,6 @@ fn short_tests_have_milliseconds() {
     target.took.insert("a".to_owned(), Duration::from_millis(340));
     results.add(Column::default(), &target);
     with_grid(&results, |grid, digest| {
-        assert!(html::page(grid, digest, &|_, _| None).contains(" 340ms<"));
+        assert!(GateReport::from(digest).render_html(grid, &|_, _| None).contains(" 340ms<"));
     });
 }

@@ -30,8 +30,6 @@ pub(super) struct Records<R: Read> {
     record: StringRecord,
 }
 
-// === impl Records ===
-
 impl<R: Read> Records<R> {
     /// Looks for a row that `is_header` accepts.
     pub(super) fn new(

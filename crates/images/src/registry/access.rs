@@ -33,13 +33,11 @@ pub struct RegistryAccess {
 
 impl RegistryAccess {
     /// Reads the settings from this process's environment.
-    #[must_use]
     pub fn from_environment() -> Self {
         Self::from_variables(|name| std::env::var_os(name))
     }
 
     /// Reads the settings from environment variables, which `variable` looks up by name.
-    #[must_use]
     pub fn from_variables(variable: impl Fn(&str) -> Option<OsString>) -> Self {
         let path = |name| variable(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let join = |base: &Option<PathBuf>, name| base.as_ref().map(|base| base.join(name));

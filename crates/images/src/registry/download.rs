@@ -3,7 +3,7 @@
 use std::io::SeekFrom;
 use std::path::Path;
 
-use multibeam_text::internal::root_cause;
+use multibeam_text::root_cause;
 use oci_spec::distribution::Reference;
 use reqwest::header::{CONTENT_RANGE, RANGE};
 use reqwest::{Method, RequestBuilder, StatusCode};

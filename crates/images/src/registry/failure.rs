@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_text::internal::root_cause;
+use multibeam_text::root_cause;
 use serde::Deserialize;
 
 use super::access::{EXTRA_CA_VAR, PLAIN_HTTP_VAR};
@@ -67,8 +67,6 @@ pub(super) struct RetryState {
     failed_attempts: u32,
     total_delay: Duration,
 }
-
-// === impl RegistryFailure ===
 
 impl RegistryFailure {
     pub(super) fn new(kind: FailureKind, message: impl ToString) -> Self {
@@ -141,8 +139,6 @@ impl RegistryFailure {
         Self { message: format!("{prefix}: {}", self.message), ..self }
     }
 }
-
-// === impl RetryState ===
 
 impl RetryState {
     /// Counts a failure, and gives the pause before the next try, if there should be one.

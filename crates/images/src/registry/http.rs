@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use multibeam_text::internal::root_cause;
+use multibeam_text::root_cause;
 use reqwest::header::{AUTHORIZATION, HeaderName, HeaderValue, LOCATION};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Method, RequestBuilder, Response, Url};

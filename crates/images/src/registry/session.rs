@@ -55,8 +55,6 @@ pub(super) struct Session {
     state: Mutex<State>,
 }
 
-// === impl Session ===
-
 impl Session {
     pub(super) fn new(access: &RegistryAccess, host: &str) -> Result<Self, ImageError> {
         Ok(Self {
@@ -287,8 +285,6 @@ fn sensitive_header(text: &str) -> Result<HeaderValue, RegistryFailure> {
     Ok(value)
 }
 
-// === impl TokenScope ===
-
 impl<'a> TokenScope<'a> {
     fn repository(self) -> &'a str {
         let (Self::Pull(repository) | Self::Push(repository) | Self::Mount(repository, _)) = self;
@@ -305,8 +301,6 @@ impl<'a> TokenScope<'a> {
         }
     }
 }
-
-// === impl Challenge ===
 
 impl Challenge {
     fn from_response(response: &Response) -> Self {

@@ -24,9 +24,9 @@ use crate::diagnosis::doctor::capacity::{FIRST_NODE_CHECKUP_PODS, PodAllowance};
 use crate::diagnosis::doctor::node::NodeView;
 use crate::diagnosis::probe::ProbeSettings;
 use crate::diagnosis::unix_millis;
-use crate::observe::inspect::mask_text;
 use crate::pods::exec::{self, ExecOutcome};
 use crate::pods::namespace::ScratchNamespace;
+use multibeam_model::secrets::mask_text;
 
 /// The maximum number of nodes on which the checks start pods.
 const MAX_NODES: usize = 3;

@@ -53,7 +53,6 @@ pub struct Identity {
 
 impl Identity {
     /// The major and minor version, or `None` if `git_version` cannot be parsed.
-    #[doc(hidden)]
     pub fn major_minor(&self) -> Option<(u32, u32)> {
         MinorRelease::parse(&self.git_version)
             .map(|version| (version.major.into(), version.minor.into()))
@@ -125,7 +124,6 @@ impl Cluster {
     }
 
     /// The same connection, for a worker of a run. What it creates can be [swept](crate::sweep) later.
-    #[must_use]
     pub fn for_worker(&self, run: &str, worker: &str) -> Self {
         let creator = Creator { run: run.to_owned(), worker: worker.to_owned() };
         Self { creator: Some(Arc::new(creator)), ..self.clone() }
@@ -153,7 +151,6 @@ impl Cluster {
     ///
     /// # Errors
     /// As for [`Self::identify`].
-    #[doc(hidden)]
     pub async fn identify_with_version(&self) -> Result<(Identity, ClusterVersion), ClusterError> {
         let namespaces: Api<Namespace> = Api::all(self.connection.client(RetryBudget::Full));
         let not_kubernetes = |detail: &str| self.connection.info.not_kubernetes_error(detail);
@@ -197,7 +194,6 @@ impl Cluster {
     ///
     /// # Errors
     /// As for [`Self::identify`].
-    #[doc(hidden)]
     pub async fn version(&self) -> Result<ClusterVersion, ClusterError> {
         Ok(self.version_info(RetryBudget::Full).await?.version())
     }
@@ -217,42 +213,33 @@ impl Cluster {
     ///
     /// # Errors
     /// If it cannot be written.
-    #[doc(hidden)]
     pub async fn write_suite_kubeconfig(&self, dir: &Path) -> Result<PathBuf, ClusterError> {
         self.connection.sessions.write_suite_kubeconfig(dir).await
     }
 
     /// The tokens, passwords, and keys of the kubeconfig, including recently renewed ones.
-    #[doc(hidden)]
-    #[must_use]
     pub fn secrets(&self) -> Vec<String> {
         self.connection.sessions.secrets()
     }
 
     /// The history of when the credentials were replaced by new ones.
-    #[doc(hidden)]
-    #[must_use]
     pub fn credential_replacements(&self) -> CredentialReplacements {
         self.connection.sessions.credential_replacements()
     }
 
     /// Completes once the exec plugin is blocked on an interactive login, which also blocks all requests.
-    #[doc(hidden)]
     pub async fn wait_until_blocked_on_login(&self) {
         // `wait_for` fails only if the channel's sender is dropped, and `self` keeps the sender alive.
         let _ = self.connection.info.awaits_login.subscribe().wait_for(|awaits| *awaits).await;
     }
 
     /// Advice for the user if the cluster rejects the credentials.
-    #[doc(hidden)]
-    #[must_use]
     pub fn login_advice(&self) -> String {
         self.connection.sessions.login_advice().unwrap_or_else(|| "log in again".to_owned())
     }
 
     /// Requests `/readyz`, and waits at most `deadline` for the response. Credential renewal is exempt from the
     /// deadline, because an interrupted exec plugin returns no credentials.
-    #[doc(hidden)]
     pub async fn check_readiness(&self, deadline: Duration) -> Readiness {
         match self.probe("/readyz", deadline).await {
             // Some clusters restrict access to `/readyz`. Fall back to `/version`.
@@ -266,7 +253,6 @@ impl Cluster {
 
     /// Like [`Self::check_readiness`], but also sends a request that needs authentication, because a proxy may allow anonymous
     /// health checks.
-    #[doc(hidden)]
     pub async fn authenticated_readiness(&self, deadline: Duration) -> Readiness {
         let readiness = self.check_readiness(deadline).await;
         if !matches!(
@@ -287,7 +273,6 @@ impl Cluster {
 
     /// Makes the next request ask the exec plugin, if there is one, for credentials although the present ones have not
     /// expired. If the plugin fails, all requests fail until it works again.
-    #[doc(hidden)]
     pub fn request_fresh_credentials(&self) {
         self.connection.sessions.request_plugin_check();
     }

@@ -193,8 +193,6 @@ pub enum ClusterError {
 
 impl ClusterError {
     /// Whether RBAC or an admission policy rejected the request. Policies may respond with 400, 403, or 422.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_denied_by_policy(&self) -> bool {
         matches!(self, Self::Forbidden { .. } | Self::Api { status: 400 | 422, .. })
     }
@@ -209,7 +207,6 @@ impl ClusterError {
     }
 
     /// Whether the kubeconfig is readable, but the context is unknown or incomplete.
-    #[doc(hidden)]
     pub fn is_context_error(&self) -> bool {
         matches!(self, Self::UnknownContext { .. } | Self::IncompleteContext { .. })
     }

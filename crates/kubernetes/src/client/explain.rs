@@ -9,7 +9,7 @@ use bytes::Bytes;
 use http::StatusCode;
 use jiff::Timestamp;
 use multibeam_text::ShownUrl;
-use multibeam_text::internal::root_cause;
+use multibeam_text::root_cause;
 use rustls::{AlertDescription, CertificateError};
 use serde::Deserialize;
 use tokio::sync::watch;

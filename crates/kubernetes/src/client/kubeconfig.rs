@@ -1,6 +1,5 @@
 //! Finds a cluster's entry in the user's kubeconfig files and copies it for the suite processes.
 
-#[doc(hidden)]
 pub mod for_pod;
 mod lenient;
 pub(crate) mod private;
@@ -17,7 +16,6 @@ use sha2::{Digest as _, Sha256};
 use super::bounded_file;
 use super::credentials::Credentials;
 use super::error::ClusterError;
-pub use crate::compat::client_kubeconfig_names::*;
 
 /// The kubeconfig and context with which to connect to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,15 +44,11 @@ pub struct Server {
 
 impl Server {
     /// Whether the two differ at most in their credentials.
-    #[doc(hidden)]
-    #[must_use]
     pub fn has_address_of(&self, other: &Self) -> bool {
         *self == Self { login: self.login, ..other.clone() }
     }
 
     /// The whole URL, which may hold credentials.
-    #[doc(hidden)]
-    #[must_use]
     pub fn url(&self) -> &str {
         &self.url
     }

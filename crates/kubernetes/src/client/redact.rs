@@ -1,6 +1,6 @@
 //! Sanitizes the output of other programs for display: removes secrets and control characters, and limits the length.
 
-use multibeam_model::secrets::internal::mask_error;
+use multibeam_model::secrets::mask_error;
 
 /// The longest text that is shown, in characters. The end is kept, because that is where programs say why
 /// they gave up.

@@ -9,7 +9,7 @@ use crate::client::{Cluster, read};
 use crate::diagnosis::doctor::abbreviated_list;
 use crate::diagnosis::doctor::webhook::{selector_matches, test_namespace_labels};
 use crate::leftovers::mark::SuiteMark;
-use crate::observe::inspect::mask_text;
+use multibeam_model::secrets::mask_text;
 
 /// The maximum number of webhook configurations, and of policies, to read.
 const MAX_MUTATORS: usize = 200;

@@ -4,7 +4,6 @@
 //! same conditions and timeouts as the waits that Kubernetes' e2e framework performs before the suite and after each
 //! spec.
 
-#[doc(hidden)]
 pub mod capacity;
 mod checks;
 mod collect;
@@ -24,14 +23,12 @@ use jiff::SignedDuration;
 use serde::Serialize;
 
 pub(crate) use checks::abbreviated_list;
-#[doc(hidden)]
 pub use {
     kubelet::cluster_domain, startup::UserWaitFlags, wait::StartupWaitResult,
     wait::wait_for_cluster_startup,
 };
 
 use crate::client::{Cluster, ClusterError};
-pub use crate::compat::diagnosis_doctor_names::*;
 
 /// The flag with which `e2e.test` starts without waiting for the pods in kube-system.
 pub const NO_WAIT_FOR_PODS: &str = "--minStartupPods=-1";
@@ -114,21 +111,17 @@ pub struct Diagnosis {
 
 impl Diagnosis {
     /// Adds findings of other checks, such as [`PullReport::findings`](crate::pull::PullReport::findings).
-    #[doc(hidden)]
     pub fn add_findings(&mut self, findings: impl IntoIterator<Item = Finding>) {
         self.findings.extend(findings);
         self.findings.sort_by_key(|finding| finding.severity);
     }
 
     /// Whether nodes or system pods may still be starting, so that a run would wait.
-    #[must_use]
     pub fn is_starting(&self) -> bool {
         self.findings.iter().any(|finding| finding.check == CLUSTER_STARTING_CHECK)
     }
 
     /// Whether a check has no result, because the cluster was too slow or the user lacks a permission.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_inconclusive(&self) -> bool {
         self.findings.iter().any(|finding| {
             [INCONCLUSIVE_PROBE_CHECK, UNREADABLE_RESOURCES_CHECK].contains(&finding.check)
@@ -136,7 +129,6 @@ impl Diagnosis {
     }
 
     /// Whether a run would fail, or could not be certified.
-    #[must_use]
     pub fn has_errors(&self) -> bool {
         self.findings.iter().any(|finding| finding.severity == Severity::Error)
     }
@@ -159,7 +151,6 @@ pub async fn diagnose(
 ///
 /// # Errors
 /// As for [`diagnose`].
-#[doc(hidden)]
 pub async fn diagnose_after_wait(
     cluster: &Cluster,
     requirements: &RunRequirements,

@@ -9,5 +9,3 @@ pub use dependencies::{SuiteHostCheck, check_host_for_official_suite};
 pub use environment::{EMPTY_KUBERC, is_user_preference_var};
 pub use executable::{Executable, LoadError};
 pub(crate) use install::{LAUNCHER_SCRIPT, LIBRARY_DIR};
-
-pub use crate::compat::diagnosis_host_names::*;

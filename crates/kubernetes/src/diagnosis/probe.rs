@@ -5,7 +5,6 @@
 //! the others, and a transient error does not count as a fault.
 
 mod checks;
-#[doc(hidden)]
 pub mod deadline;
 mod manifests;
 mod setup;
@@ -64,7 +63,6 @@ pub struct Probe {
 
 impl ProbeSettings {
     /// Uses the default timeouts, with which a probe finishes within a minute. `domain` is the suite's `--dns-domain`.
-    #[must_use]
     pub fn new(image: String, secret: Option<PullSecret>, domain: Option<&str>) -> Self {
         Self {
             image,
@@ -90,7 +88,6 @@ pub async fn probe(
 
 /// Like [`probe`], but starts pods only where `capacity` allows them. `extension` may extend the deadline to confirm a
 /// suspected fault.
-#[doc(hidden)]
 pub async fn probe_with_limits(
     cluster: &Cluster,
     settings: &ProbeSettings,
@@ -154,13 +151,11 @@ pub async fn probe_with_limits(
 
 impl Probe {
     /// Waits for the namespace to be deleted. Returns its name if it still exists after `time`.
-    #[doc(hidden)]
     pub async fn namespace_remaining_after(&self, time: Duration) -> Option<&str> {
         (!self.scratch.wait_until_deleted(time, self.poll).await).then_some(&self.scratch.name)
     }
 
     /// Converts the probe's faults and inconclusive checks into findings.
-    #[must_use]
     pub fn findings(&self) -> Vec<Finding> {
         let faults = diagnose(&self.seen).into_iter().map(|fault| Finding {
             check: "probe",

@@ -18,7 +18,6 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
-pub use crate::compat::diagnosis_pull_names::*;
 use crate::diagnosis::doctor::capacity::{ClusterActivity, PodAllowance};
 use crate::diagnosis::doctor::{Finding, INCONCLUSIVE_PROBE_CHECK, Severity, abbreviated_list};
 use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
@@ -57,7 +56,6 @@ impl Default for PullSettings {
 
 /// An image that a node could not pull.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
-#[serde(rename = "Unpulled")]
 pub struct PullFailure {
     /// The image.
     pub image: String,
@@ -214,7 +212,6 @@ impl PullAttempt<'_> {
 
 impl PullReport {
     /// Converts the report into findings. Images that failed on the same set of nodes share one finding.
-    #[must_use]
     pub fn findings(&self) -> Vec<Finding> {
         let mut nodes_by_image: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for failure in &self.failed {

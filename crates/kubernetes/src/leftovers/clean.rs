@@ -17,7 +17,6 @@ use kube::Api;
 use kube::api::ListParams;
 
 use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
-pub use crate::compat::leftovers_clean_names::*;
 use crate::leftovers::cleanup::{
     CleanupEntry, CleanupReport, CleanupStep, ClusterScopedObjects, LeftoverKind, execute_steps,
     other_kinds,
@@ -53,20 +52,16 @@ pub struct LeftoverScan {
 
 impl Leftover {
     /// The kind of the leftover.
-    #[must_use]
     pub fn kind(&self) -> LeftoverKind {
         self.step.action.kind()
     }
 
     /// The object's name. For a node's label or taint, the node's name and the key.
-    #[must_use]
     pub fn name(&self) -> String {
         self.step.action.name()
     }
 
     /// Explains why the object counts as a leftover of a run.
-    #[must_use]
-    #[doc(hidden)]
     pub fn reason(&self) -> String {
         self.step.why.to_string()
     }

@@ -40,5 +40,3 @@ pub use state::{
 };
 pub(crate) use state::{E2E_RUN_LABEL, name_and_origin};
 pub(crate) use upstream::{has_e2e_key_prefix, is_key_added_by_spec, is_spec_namespace};
-
-pub use crate::compat::leftovers_cleanup_names::*;

@@ -66,7 +66,6 @@ impl SuiteMark {
     }
 
     /// Finds the mark in a field manager's name; `None` if the manager is not a marked process.
-    #[doc(hidden)]
     pub fn from_field_manager(manager: &str) -> Option<Self> {
         let (_, mark) = manager.rsplit_once(SEPARATOR)?;
         Self::new(mark).ok()

@@ -60,7 +60,6 @@ impl LockError {
     ///
     /// # Errors
     /// Returns `self` for any other error.
-    #[doc(hidden)]
     pub fn into_permission_warning(self) -> Result<String, Self> {
         match self {
             Self::Cluster(error) if error.is_denied_by_policy() => {
@@ -155,7 +154,6 @@ impl RunLock {
     ///
     /// Failed writes are only logged. While the API server is unreachable, this worker's specs cannot disturb another
     /// run, and the next successful request shows whether the lock was lost.
-    #[doc(hidden)]
     pub async fn renew_until_lost(&self) -> LockError {
         loop {
             sleep(self.settings.duration / 3).await;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use multibeam_model::secrets::internal::mask_text;
+use multibeam_model::secrets::mask_text;
 use multibeam_text::shorten;
 use serde_json::Value;
 

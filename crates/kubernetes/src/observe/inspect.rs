@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http_body_util::BodyExt as _;
 use jiff::Timestamp;
-use multibeam_model::secrets::internal;
+use multibeam_model::secrets::{mask_object, mask_text};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
@@ -24,18 +24,6 @@ pub struct LogOptions {
     pub lines: u32,
     /// The maximum number of bytes, counted from the end of the log.
     pub bytes: usize,
-}
-
-/// Masks an object of any kind, or a list of them: the data of Secrets, and each value that looks like a secret by its
-/// name or its form. Also removes `managedFields`, which only adds noise.
-pub fn mask_object(object: &mut Value) {
-    internal::mask_object(object);
-}
-
-/// Masks secrets in a log or message: PEM blocks, tokens, credentials in URLs, and values of keys such as `password`.
-#[must_use]
-pub fn mask_text(text: &str) -> String {
-    internal::mask_text(text)
 }
 
 /// The first `limit` objects of a collection such as `/api/v1/namespaces/x/pods`, without secrets.

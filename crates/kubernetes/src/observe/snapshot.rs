@@ -24,7 +24,6 @@ pub use writer::Gap;
 use writer::SnapshotWriter;
 
 use crate::client::Cluster;
-pub use crate::compat::observe_snapshot_names::*;
 use crate::diagnosis::doctor::abbreviated_list;
 
 /// The file that says when a snapshot was taken, and what it lacks. It is written last.

@@ -14,7 +14,6 @@ const MAX_NAME_BYTES: usize = 63;
 
 /// A parsed plugin definition. Pod fragments stay raw JSON, to preserve the fields of any Kubernetes release.
 #[derive(Clone, Serialize, Deserialize)]
-#[serde(rename = "Definition")]
 pub struct PluginDefinition {
     /// The settings under `sonobuoy-config`.
     pub config: Config,
@@ -109,25 +108,21 @@ impl PluginDefinition {
     }
 
     /// Whether the plugin runs one pod on each node, rather than a single pod.
-    #[must_use]
     pub fn is_daemon_set(&self) -> bool {
         self.config.driver.eq_ignore_ascii_case("daemonset")
     }
 
     /// Whether the plugin's pods use the host network.
-    #[must_use]
     pub fn has_host_network(&self) -> bool {
         self.pod["hostNetwork"] == true || self.pod.is_null() && self.is_daemon_set()
     }
 
     /// The image of the plugin's main container, as it is written.
-    #[must_use]
     pub fn image(&self) -> &str {
         self.container["image"].as_str().unwrap_or_default()
     }
 
     /// Sets an environment variable in all of the plugin's containers. An empty value removes it.
-    #[doc(hidden)]
     pub fn set_env_var(&mut self, name: &str, value: &str) {
         let others = self.pod.get_mut("containers").and_then(Value::as_array_mut);
         for container in others.into_iter().flatten().chain([&mut self.container]) {
@@ -142,7 +137,6 @@ impl PluginDefinition {
     }
 
     /// The names and values of the variables in all of its containers.
-    #[doc(hidden)]
     pub fn env_vars(&self) -> impl Iterator<Item = (&str, &str)> {
         let others =
             array_items(&self.pod["containers"]).chain(array_items(&self.pod["initContainers"]));

@@ -40,7 +40,6 @@ pub struct PluginDeployment {
 
 impl PluginDeployment {
     /// Describes a plugin on a cluster, without contacting the cluster.
-    #[must_use]
     pub fn new(
         cluster: Cluster,
         run_namespace: RunNamespace,
@@ -67,7 +66,6 @@ impl PluginDeployment {
     ///
     /// # Errors
     /// If either object cannot be created.
-    #[doc(hidden)]
     pub async fn create_config_and_secret(&self) -> Result<(), ClusterError> {
         let PluginManifests { definition, settings, .. } = &self.manifests;
         let (maps, secrets) = self.apis();
@@ -88,7 +86,6 @@ impl PluginDeployment {
     ///
     /// # Errors
     /// If either object cannot be deleted.
-    #[doc(hidden)]
     pub async fn delete_config_and_secret(&self) -> Result<(), ClusterError> {
         let (maps, secrets) = self.apis();
         if !self.manifests.definition.config_map.is_empty() {

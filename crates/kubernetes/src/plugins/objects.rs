@@ -63,7 +63,6 @@ pub(super) struct PluginManifests {
 }
 
 /// The `podSpec` of a plugin that has none.
-#[must_use]
 pub fn default_pod_spec(is_daemon_set: bool) -> Value {
     if is_daemon_set {
         return json!({

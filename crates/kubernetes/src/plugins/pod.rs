@@ -96,7 +96,6 @@ pub struct PluginPod<'a> {
 
 impl<'a> PluginPod<'a> {
     /// Names the pod of a plugin, without contacting the cluster.
-    #[must_use]
     pub fn new(deployment: &'a PluginDeployment, node: Option<&'a str>) -> Self {
         Self { deployment, node, name: deployment.manifests.object_name(node) }
     }
@@ -169,7 +168,6 @@ impl<'a> PluginPod<'a> {
     ///
     /// # Errors
     /// If the results are too large, or arrive incomplete.
-    #[doc(hidden)]
     pub async fn download_results(
         &self,
         files: PluginResultFiles,

@@ -23,7 +23,6 @@ pub struct CurrentPod {
 
 impl CurrentPod {
     /// The pod with this name.
-    #[must_use]
     pub fn new(cluster: Cluster, namespace: &str, name: &str) -> Self {
         Self { cluster, namespace: namespace.to_owned(), name: name.to_owned() }
     }
@@ -33,7 +32,6 @@ impl CurrentPod {
     ///
     /// # Errors
     /// If the cluster does not answer, or refuses it.
-    #[doc(hidden)]
     pub async fn mark_abandoned(&self) -> Result<bool, ClusterError> {
         self.annotate(json!("true")).await?;
         let (key, value) = MANAGED_BY;
@@ -57,7 +55,6 @@ impl CurrentPod {
     ///
     /// # Errors
     /// If the cluster does not answer, or refuses it.
-    #[doc(hidden)]
     pub async fn unmark_abandoned(&self) -> Result<(), ClusterError> {
         self.annotate(Value::Null).await
     }

@@ -76,7 +76,6 @@ impl WorkerBinary {
     ///
     /// # Errors
     /// As [`WorkerBinary::at`].
-    #[doc(hidden)]
     pub fn current() -> Result<Self, WorkerBinaryError> {
         Self::new(Executable::current())
     }

@@ -23,7 +23,6 @@ pub struct ReplicaForwarder {
 
 impl ReplicaForwarder {
     /// The pods that a label selector matches; does not contact the cluster.
-    #[must_use]
     pub fn new(cluster: Cluster, namespace: String, selector: &str) -> Self {
         let labels = ListParams::default().labels(selector);
         Self { cluster, namespace, labels, turn: Arc::default() }
@@ -41,7 +40,6 @@ impl ReplicaForwarder {
     ///
     /// # Errors
     /// If the pods cannot be listed.
-    #[doc(hidden)]
     pub async fn each_pod(&self) -> Result<Vec<(String, Self)>, ClusterError> {
         let only = |name: String| {
             let labels = self.labels.clone().fields(&format!("metadata.name={name}"));
@@ -54,7 +52,6 @@ impl ReplicaForwarder {
     ///
     /// # Errors
     /// If the pods cannot be listed.
-    #[doc(hidden)]
     pub async fn label_values(&self, key: &str) -> Result<Vec<String>, ClusterError> {
         Ok(self.list().await?.iter().filter_map(|pod| pod.labels().get(key).cloned()).collect())
     }

@@ -62,7 +62,6 @@ impl RunPods {
     ///
     /// # Errors
     /// As [`Self::install`].
-    #[doc(hidden)]
     pub async fn install_with_inputs(
         &self,
         pod: &str,

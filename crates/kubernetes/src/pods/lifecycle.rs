@@ -90,21 +90,16 @@ pub struct RunPods {
 
 impl RunPods {
     /// The pods of a run; does not contact the cluster.
-    #[must_use]
     pub fn new(cluster: Cluster, run_namespace: RunNamespace) -> Self {
         Self { cluster, run_namespace }
     }
 
     /// The cluster's name in the run file.
-    #[must_use]
-    #[doc(hidden)]
     pub fn cluster_name(&self) -> &str {
         self.cluster.name()
     }
 
     /// The run and the namespace of the pods.
-    #[must_use]
-    #[doc(hidden)]
     pub fn run_namespace(&self) -> &RunNamespace {
         &self.run_namespace
     }
@@ -114,7 +109,6 @@ impl RunPods {
     ///
     /// # Errors
     /// If the cluster rejects a request, or a user-supplied namespace lacks the service account.
-    #[doc(hidden)]
     pub async fn prepare_namespace(&self) -> Result<(), PodError> {
         let run_namespace = &self.run_namespace;
         if !run_namespace.own {
@@ -168,7 +162,6 @@ impl RunPods {
     ///
     /// # Errors
     /// If the pods cannot be listed.
-    #[doc(hidden)]
     pub async fn list_pods(&self) -> Result<Vec<WorkerPodSummary>, ClusterError> {
         let selector =
             ListParams::default().labels(&format!("{RUN_LABEL}={}", self.run_namespace.run));
@@ -229,7 +222,6 @@ impl RunPods {
     ///
     /// # Errors
     /// If the request fails.
-    #[doc(hidden)]
     pub async fn delete_pod(&self, pod: &str) -> Result<(), ClusterError> {
         self.cluster.connection.delete_if_exists(&self.api(), pod).await
     }
@@ -239,7 +231,6 @@ impl RunPods {
     ///
     /// # Errors
     /// If the pod terminates, its image cannot be pulled, or it does not start in time.
-    #[doc(hidden)]
     pub async fn wait_until_running(
         &self,
         pod: &str,
@@ -282,7 +273,6 @@ impl RunPods {
     ///
     /// # Errors
     /// If the pod cannot be read.
-    #[doc(hidden)]
     pub async fn pod_state(&self, pod: &str) -> Result<WorkerPodState, ClusterError> {
         let current = self.with_error_context("read a worker pod", self.api().get_opt(pod)).await?;
         Ok(current.map_or_else(

@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 
 pub use super::labels::{MANAGED_BY, RUN_LABEL};
 use super::namespace::{namespace_manifest, run_namespace_name};
-pub use crate::compat::pods_objects_names::*;
 use crate::pods::pull_secret::{DOCKER_CONFIG_KEY, PullSecret};
 
 /// The service account of the workers.
@@ -94,7 +93,6 @@ pub struct WorkerPod {
 }
 
 /// The path of [`WorkerPod::secret`] in the pod.
-#[must_use]
 pub fn docker_config_path() -> String {
     format!("{PULL_SECRET_DIR}/{DOCKER_CONFIG_KEY}")
 }
@@ -111,7 +109,6 @@ impl WorkerPod {
 
 impl RunNamespace {
     /// Uses the `existing` namespace, or else a new one named after the run.
-    #[must_use]
     pub fn new(run: &str, existing: Option<&str>) -> Self {
         let namespace = existing.map_or_else(|| run_namespace_name(run), str::to_owned);
         Self { run: run.to_owned(), namespace, own: existing.is_none() }
@@ -119,7 +116,6 @@ impl RunNamespace {
 
     /// The name of a pod of worker `number`. `generation` is 1 for its first pod. A replacement gets a different name,
     /// because the old pod may still be terminating.
-    #[must_use]
     pub fn pod_name(&self, number: u32, generation: u32) -> String {
         let run = if self.own { String::new() } else { format!("-{}", self.run) };
         let restart_suffix = if generation > 1 { format!("-{generation}") } else { String::new() };
@@ -131,14 +127,11 @@ impl RunNamespace {
     }
 
     /// The manifest of the namespace.
-    #[must_use]
-    #[doc(hidden)]
     pub fn manifest(&self) -> Value {
         namespace_manifest(&self.namespace, &self.labels())
     }
 
     /// The manifest of the workers' service account.
-    #[must_use]
     pub fn account(&self) -> Value {
         json!({
             "apiVersion": "v1",
@@ -153,7 +146,6 @@ impl RunNamespace {
 
     /// Binds the service account to cluster-admin, which the conformance suite needs. The namespace with this UID owns
     /// the binding, so Kubernetes deletes them together.
-    #[must_use]
     pub fn binding(&self, namespace_uid: &str) -> Value {
         json!({
             "apiVersion": "rbac.authorization.k8s.io/v1",
@@ -186,7 +178,6 @@ impl RunNamespace {
     }
 
     /// Builds a worker's pod, for any node except `avoided`. It meets the `restricted` Pod Security level.
-    #[must_use]
     pub fn pod(&self, worker: &WorkerPod, generation: u32, avoided: &[String]) -> Value {
         let WorkerPod { number, image, arguments, grace, settings, .. } = worker;
         let (number, generation_text) = (number.to_string(), generation.to_string());

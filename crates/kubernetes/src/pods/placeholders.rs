@@ -45,7 +45,6 @@ pub struct PlaceholderPods {
 
 impl PlaceholderPods {
     /// Chooses a unique name, and creates nothing yet.
-    #[must_use]
     pub fn new(cluster: &Cluster) -> Self {
         let name = format!("multibeam-placeholder-{:x}", Timestamp::now().as_millisecond());
         Self { cluster: cluster.clone(), name }

@@ -13,7 +13,6 @@ pub struct PullSecret(String);
 
 impl PullSecret {
     /// Reads a Docker configuration; `None` if it has no `auths`.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let config: Value = serde_json::from_str(text).ok()?;
         // The rest of the file must not be sent to a cluster.

@@ -7,7 +7,6 @@ use kube::ResourceExt as _;
 use multibeam_probe::state::{ContainerWaitReason, is_terminal_pod_phase};
 
 use super::objects::{GENERATION_LABEL, WORKER_CONTAINER_NAME, WORKER_LABEL};
-pub use crate::compat::pods_state_names::*;
 
 /// A worker's pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +35,6 @@ impl WorkerPodSummary {
 }
 
 /// The newest pod of a worker.
-#[must_use]
 pub fn newest_pod(pods: &[WorkerPodSummary], worker: u32) -> Option<WorkerPodSummary> {
     pods.iter().filter(|pod| pod.worker == worker).max_by_key(|pod| pod.start).cloned()
 }
@@ -55,7 +53,6 @@ pub enum WorkerPodState {
 }
 
 /// Determines a worker pod's state from its status.
-#[must_use]
 pub fn worker_pod_state(pod: &Pod) -> WorkerPodState {
     let empty = PodStatus::default();
     let status = pod.status.as_ref().unwrap_or(&empty);

@@ -135,7 +135,6 @@ impl<L: ReadLog> Node<L> {
     }
 
     /// The addresses of all other members.
-    #[must_use]
     pub fn peers(&self) -> Vec<(NodeId, String)> {
         let members = self.members().into_iter();
         members.filter(|(id, address)| *id != self.config.id && !address.is_empty()).collect()

@@ -17,8 +17,6 @@ pub struct Compaction {
 
 impl Compaction {
     /// Encodes the state for the disk. Call [`Node::finish_compaction`] when the disk has stored the result.
-    #[must_use]
-    #[doc(hidden)]
     pub fn encode_snapshot(self) -> CompactedSnapshot {
         CompactedSnapshot {
             state: self.ledger.snapshot(),
@@ -32,7 +30,6 @@ impl Compaction {
 impl<L: ReadLog> Node<L> {
     /// Records that the last [`Compaction`] is on disk, with a snapshot of `bytes` bytes. No new compaction starts
     /// until this is called, or until an installed snapshot supersedes the compaction.
-    #[doc(hidden)]
     pub fn finish_compaction(&mut self, bytes: u64) {
         self.compacting = false;
         self.snapshot_bytes = bytes;

@@ -68,7 +68,6 @@ pub struct Codec {
 impl NodeConfig {
     /// The settings for production: with a tick of 50 ms, an election starts 0.6 to 1.2 s after the leader's last
     /// heartbeat.
-    #[must_use]
     pub fn new(id: NodeId, boot: u64) -> Self {
         Self {
             id,
@@ -126,7 +125,6 @@ const MAX_APPLIED_BYTES: u64 = 8 << 20;
 pub const FOUNDING_INDEX: u64 = 1;
 
 /// The initial contents of a founding member's disk. Every founding member must be initialized with the same `members`.
-#[must_use]
 pub fn initial_disk_contents(members: &BTreeMap<NodeId, Member>) -> DiskContents {
     let membership =
         Membership { voters: members.keys().copied().collect(), ..Membership::default() };

@@ -18,7 +18,6 @@ use serde::{Deserialize, Serialize};
 
 pub use super::id::NodeId;
 use super::members::Member;
-pub use crate::compat::node_disk_names::*;
 
 /// One entry of the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,7 +69,6 @@ pub struct Membership {
 
 /// The metadata of the snapshot on disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Base")]
 pub struct SnapshotBase {
     /// Everything up to this index is in the state.
     pub index: u64,
@@ -82,7 +80,6 @@ pub struct SnapshotBase {
 
 /// The position at which the log starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Start")]
 pub struct LogStart {
     /// The log's first index; at most one after the base.
     pub first: u64,
@@ -134,7 +131,6 @@ pub struct CompactedSnapshot {
 
 impl CompactedSnapshot {
     /// Removes payloads that have expired in the meantime from `keep`.
-    #[doc(hidden)]
     pub fn drop_expired_payloads(&mut self, payloads: &BTreeSet<u64>) {
         self.keep.retain(|index| !payloads.contains(index));
     }
@@ -166,8 +162,6 @@ impl<L: ReadLog + ?Sized> ReadLog for std::sync::Arc<L> {
     }
 }
 
-// === impl Ledger ===
-
 impl crate::Ledger {
     /// Replaces the members, for a node that continues without its group.
     #[must_use]
@@ -176,14 +170,11 @@ impl crate::Ledger {
     }
 }
 
-// === impl LogEntry ===
-
 /// Bytes before an entry's data when it is stored: its kind and its term.
 const HEADER_LEN: usize = 1 + size_of::<u64>();
 
 impl LogEntry {
     /// The entry as it is stored; its index is its key.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER_LEN + self.data.len());
         bytes.push(match self.kind {
@@ -196,7 +187,6 @@ impl LogEntry {
     }
 
     /// Decodes the output of [`LogEntry::encode`]; `None` if the bytes are invalid.
-    #[must_use]
     pub fn decode(index: u64, bytes: Bytes) -> Option<Self> {
         let kind = match bytes.first()? {
             0 => EntryKind::Command,

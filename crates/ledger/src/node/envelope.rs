@@ -9,7 +9,6 @@ use protobuf::Message as _;
 use raft::eraftpb::{Message, MessageType};
 
 use super::id::NodeId;
-pub use crate::compat::node_envelope_names::*;
 
 /// A message from another member, checked and parsed.
 #[derive(Clone, Debug)]
@@ -49,25 +48,21 @@ impl ReceivedMessage {
     }
 
     /// The member that sent the message.
-    #[must_use]
     pub fn from(&self) -> NodeId {
         NodeId(self.message.from)
     }
 
     /// The member that the message is for.
-    #[must_use]
     pub fn to(&self) -> NodeId {
         NodeId(self.message.to)
     }
 
     /// Whether the message announces a snapshot. If so, it must be passed as [`super::Input::Snapshot`].
-    #[must_use]
     pub fn is_snapshot(&self) -> bool {
         self.message.get_msg_type() == MessageType::MsgSnapshot
     }
 
     /// The log index of the announced snapshot; 0 if there is none.
-    #[must_use]
     pub fn snapshot_index(&self) -> u64 {
         self.message.get_snapshot().get_metadata().index
     }

@@ -10,7 +10,6 @@ use super::disk::{LogWrite, NodeId, SnapshotInstall};
 use super::envelope::ReceivedMessage;
 use super::members::{MemberChange, MemberRefusal};
 use crate::Ledger;
-pub use crate::compat::node_io_names::*;
 
 /// Matches a request with its answer. The caller chooses it, and never reuses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -131,8 +130,6 @@ pub struct SnapshotSendRequest {
 
 impl SnapshotSendRequest {
     /// Encodes the snapshot. Report the result of sending it with [`Input::SnapshotSent`].
-    #[must_use]
-    #[doc(hidden)]
     pub fn encode_snapshot(self) -> OutgoingSnapshot {
         OutgoingSnapshot {
             to: self.to,

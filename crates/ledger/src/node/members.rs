@@ -85,7 +85,6 @@ const CHANGE_FORMAT: u8 = 1;
 
 impl MemberChange {
     /// The member that the change is about.
-    #[must_use]
     pub fn id(&self) -> NodeId {
         match self {
             Self::Add { id, .. } | Self::Promote { id } | Self::Remove { id } => *id,
@@ -136,7 +135,6 @@ impl crate::Ledger {
     ///
     /// # Errors
     /// If the change cannot be read.
-    #[doc(hidden)]
     pub fn preview_members(&mut self, entry: &LogEntry) -> Result<(), DecodeError> {
         if entry.kind == EntryKind::Members && entry.index > self.applied {
             self.apply_member_change(entry.index, decode_change(&entry.data)?.1.as_ref());

@@ -44,7 +44,6 @@ impl<L: ReadLog> Node<L> {
 
     /// Proposes encoded entries other than commands, such as attachments. They are answered like commands. Must not be
     /// called between [`Node::work`] and [`Node::written`].
-    #[doc(hidden)]
     pub fn propose_entries(&mut self, ticket: Ticket, entries: Vec<Bytes>) {
         let newest = self.ledger.format();
         if !self.is_leader() {

@@ -54,7 +54,6 @@ pub struct MemberStatus {
 
 impl<L: ReadLog> Node<L> {
     /// The status of this node.
-    #[must_use]
     pub fn status(&self) -> Status {
         let raft = &self.raw_node.raft;
         let store = self.raw_node.store();

@@ -35,8 +35,6 @@ struct Cache {
     bytes: usize,
 }
 
-// === impl LogStore ===
-
 impl<L: ReadLog> LogStore<L> {
     pub(super) fn new(recovered: &DiskContents, disk: L) -> Self {
         // Updates of only the commit index are not synced, so the stored commit index may lag behind the snapshot
@@ -225,8 +223,6 @@ impl<L: ReadLog> Storage for LogStore<L> {
         Ok(snapshot)
     }
 }
-
-// === impl Cache ===
 
 impl Cache {
     fn push(&mut self, entry: LogEntry) {

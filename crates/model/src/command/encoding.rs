@@ -42,7 +42,6 @@ pub enum DecodeError {
 
 impl Command {
     /// The format version that introduced this kind of command.
-    #[must_use]
     pub fn format(&self) -> u8 {
         match self {
             Self::Learn(_) | Self::Plan { .. } => 2,
@@ -57,7 +56,6 @@ impl Command {
     }
 
     /// Encodes the command for the Raft log and the network: a format number, followed by the postcard encoding.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         encode(self.format(), self)
     }
@@ -77,7 +75,6 @@ impl Command {
 
 impl Reply {
     /// Encodes the reply for the network: a format number, followed by the postcard encoding.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         encode(FIRST_FORMAT, self)
     }

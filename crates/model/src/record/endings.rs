@@ -24,15 +24,11 @@ pub struct EndedSpec<'a> {
 
 impl AttemptRecord {
     /// The report of a spec.
-    #[doc(hidden)]
-    #[must_use]
     pub fn report_of(&self, spec: SpecIndex) -> Option<&ReportRecord> {
         self.received.values().find(|report| report.spec == spec)
     }
 
     /// Whether the attempt was interrupted on purpose, so that nothing of it was lost.
-    #[doc(hidden)]
-    #[must_use]
     pub fn was_stopped(&self) -> bool {
         self.state == AttemptState::Returned
             || self.received.values().any(ReportRecord::is_provisional)
@@ -49,8 +45,6 @@ impl AttemptRecord {
 
 impl TargetRecord {
     /// Whether the target has ended with everything run.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_complete(&self) -> bool {
         self.end.as_ref().is_some_and(|end| end.verdict <= Verdict::Failed)
     }
@@ -59,8 +53,6 @@ impl TargetRecord {
 impl RunRecord {
     /// The last attempt that has started, and could have given the group a result that it still lacks. `None` if
     /// another attempt may follow, unless `shows_stops` is set and that attempt [was stopped](AttemptRecord::was_stopped).
-    #[doc(hidden)]
-    #[must_use]
     pub fn unfinished_attempt<'a>(
         &self,
         target: &TargetRecord,
@@ -92,7 +84,6 @@ impl RunRecord {
 impl GroupRecord {
     /// The endings of the group's selected `specs`, which are in the order in which they run. `unfinished` is from
     /// [`RunRecord::unfinished_attempt`].
-    #[doc(hidden)]
     pub fn endings<'a>(
         &'a self,
         specs: &'a [SpecIndex],

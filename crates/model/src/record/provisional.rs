@@ -9,8 +9,6 @@ use crate::outcome::SpecState;
 
 impl Report {
     /// The provisional report of a spec.
-    #[doc(hidden)]
-    #[must_use]
     pub fn provisional(
         attempt: AttemptId,
         ordinal: u32,
@@ -25,8 +23,6 @@ impl Report {
 
 impl ReportRecord {
     /// Whether this report was created by [`Report::provisional`].
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_provisional(&self) -> bool {
         self.ending() == SpecEnding::Interrupted(InterruptCause::Stop)
     }
@@ -34,8 +30,6 @@ impl ReportRecord {
 
 impl SuiteNode {
     /// The provisional report of a suite node. It has a state that no other report of a suite node has.
-    #[doc(hidden)]
-    #[must_use]
     pub fn provisional(process: ProcessId, ordinal: u32, payload: Vec<u8>) -> Self {
         Self { process, ordinal, state: SpecState::Pending, payload }
     }
@@ -43,8 +37,6 @@ impl SuiteNode {
 
 impl NodeRecord {
     /// Whether this report was created by [`SuiteNode::provisional`].
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_provisional(&self) -> bool {
         self.state == SpecState::Pending
     }

@@ -14,13 +14,11 @@ pub struct Reports(Vec<(u32, ReportRecord)>);
 
 impl Reports {
     /// The number of reports.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
     /// Whether there are no reports.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -30,14 +28,12 @@ impl Reports {
     }
 
     /// The report with this ordinal.
-    #[must_use]
     pub fn get(&self, ordinal: u32) -> Option<&ReportRecord> {
         let index = self.search(ordinal).ok()?;
         self.0.get(index).map(|(_, report)| report)
     }
 
     /// Whether there is a report with this ordinal.
-    #[must_use]
     pub fn contains(&self, ordinal: u32) -> bool {
         self.search(ordinal).is_ok()
     }

@@ -11,13 +11,10 @@ use crate::outcome::{LossCause, SpecState};
 
 /// The first ledger format in which a group with self-skipped specs can be retried on other clusters, even
 /// concurrently. This format number only enables the behavior: no log entry is encoded with it.
-#[doc(hidden)]
 pub const SKIP_RETRY_FORMAT: u8 = 6;
 
 impl LossCause {
     /// Whether the spec or its cluster may have caused the loss, rather than an outage or a stop.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_crash_or_hang(&self) -> bool {
         matches!(self, Self::ProcessDied { .. } | Self::Hung { .. })
     }
@@ -25,8 +22,6 @@ impl LossCause {
 
 impl ReportRecord {
     /// Whether the spec skipped itself.
-    #[doc(hidden)]
-    #[must_use]
     pub fn is_self_skip(&self) -> bool {
         self.state == SpecState::Skipped && self.explained
     }
@@ -34,8 +29,6 @@ impl ReportRecord {
     /// A sort key for the reports of one spec. From highest to lowest: failed fatally (crashed, interrupted, or
     /// aborted), failed, passed, prevented from running, self-skipped. A fatal failure ranks first because it fails the
     /// run even if the user has listed the spec as a known failure.
-    #[doc(hidden)]
-    #[must_use]
     pub fn precedence(&self) -> impl Ord + use<> {
         let is_fatal =
             !self.explained || matches!(self.state, SpecState::Interrupted | SpecState::Aborted);
@@ -47,8 +40,6 @@ impl ReportRecord {
 impl AttemptRecord {
     /// Whether all the attempt's reports count. They do if the attempt completed (`Sealed`), even if a coordinator of
     /// version 0.6 [reopened](crate::reopen) it afterwards.
-    #[doc(hidden)]
-    #[must_use]
     pub fn counts_as_result(&self) -> bool {
         self.state == AttemptState::Sealed || self.is_reopened()
     }
@@ -72,8 +63,6 @@ impl AttemptRecord {
 impl GroupRecord {
     /// The report with the highest precedence for each spec, together with its attempt. In a tie, the earliest report
     /// wins.
-    #[doc(hidden)]
-    #[must_use]
     pub fn best_reports(&self) -> BTreeMap<SpecIndex, (&AttemptRecord, &ReportRecord)> {
         let mut best = BTreeMap::new();
         for attempt in &self.attempts {
@@ -88,7 +77,6 @@ impl GroupRecord {
     }
 
     /// All failures of a spec that count, each with its attempt. [`Self::best_reports`] has one of them.
-    #[doc(hidden)]
     pub fn failures_of(
         &self,
         spec: SpecIndex,
@@ -100,15 +88,11 @@ impl GroupRecord {
     }
 
     /// Whether specs skipped themselves in one of the group's results.
-    #[doc(hidden)]
-    #[must_use]
     pub fn has_skips(&self) -> bool {
         self.first_with_skips().is_some()
     }
 
     /// The specs that skipped themselves and have not run on any other cluster since.
-    #[doc(hidden)]
-    #[must_use]
     pub fn unresolved_skips(&self) -> BTreeSet<SpecIndex> {
         let Some(first) = self.first_with_skips() else { return BTreeSet::new() };
         let best = self.best_reports();
@@ -128,23 +112,17 @@ impl GroupRecord {
 
 impl RunRecord {
     /// The cluster of an attempt.
-    #[doc(hidden)]
-    #[must_use]
     pub fn cluster_of(&self, attempt: &AttemptRecord) -> Option<ClusterId> {
         self.sessions.get(&attempt.process.session).map(|session| session.cluster)
     }
 
     /// The clusters on which a group has a result.
-    #[doc(hidden)]
-    #[must_use]
     pub fn clusters_with_result(&self, group: &GroupRecord) -> BTreeSet<ClusterId> {
         let results = group.attempts.iter().filter(|attempt| attempt.counts_as_result());
         results.filter_map(|attempt| self.cluster_of(attempt)).collect()
     }
 
     /// Whether an earlier session already completed the same target's suite on this session's cluster.
-    #[doc(hidden)]
-    #[must_use]
     pub fn repeats_suite(&self, id: SessionId) -> bool {
         let Some(session) = self.sessions.get(&id) else { return false };
         self.sessions.range(..id).any(|(_, earlier)| {
@@ -157,8 +135,6 @@ impl RunRecord {
     ///
     /// In a session that ran no specs, two kinds of failure are ignored, because they cannot happen under plain Ginkgo:
     /// an interrupted suite node, and any failure after an earlier session has completed the suite on the same cluster.
-    #[doc(hidden)]
-    #[must_use]
     pub fn has_counted_failure(&self, id: SessionId) -> bool {
         let has_attempts = self.attempts().any(|(_, attempt)| attempt.process.session == id);
         self.counted_suite_nodes(id).any(|(.., node)| {
@@ -170,7 +146,6 @@ impl RunRecord {
     /// The session's suite-node reports that count toward the verdict. The failure of a process ([`SuiteNode::END`]) is
     /// ignored if the process ran no specs and belongs to a lost session that repeats the suite. Plain Ginkgo would
     /// have started the suite only once.
-    #[doc(hidden)]
     pub fn counted_suite_nodes(
         &self,
         id: SessionId,
@@ -188,8 +163,6 @@ impl RunRecord {
 
 impl super::SessionRecord {
     /// Whether Ginkgo's process 1 completed the suite. If that process was restarted, its latest incarnation decides.
-    #[doc(hidden)]
-    #[must_use]
     pub fn has_completed_suite(&self) -> bool {
         let first = self.processes.iter().rfind(|(id, _)| id.number.is_first());
         first.is_some_and(|(_, process)| process.ended == Some(true))

@@ -48,7 +48,6 @@ macro_rules! wire {
     ($name:ident) => {
         impl $name {
             /// The bytes for the wire, in the newest format.
-            #[must_use]
             pub fn encode(&self) -> Vec<u8> {
                 encode(RECORD_FORMAT, self)
             }
@@ -70,7 +69,6 @@ wire!(LedgerRunEntry);
 impl RunRecord {
     /// Encodes the record for a reader that knows formats up to `reader_format`, which is 0 if the reader did not state
     /// it.
-    #[must_use]
     pub fn encode_for(&self, reader_format: u32) -> Vec<u8> {
         encode(format_for(reader_format), self)
     }

@@ -26,7 +26,6 @@ const MAX_WORD_LEN: usize = 24;
 const MAX_NUMBER_LEN: usize = 19;
 
 /// A secret escaped for a JSON string, both as most programs escape it and as Go does.
-#[must_use]
 pub fn json_forms(secret: &str) -> [String; 2] {
     let quoted = Value::from(secret).to_string();
     let json = quoted[1..quoted.len() - 1].to_owned();
@@ -184,7 +183,6 @@ fn base64_forms(text: &str) -> Vec<String> {
 }
 
 /// Whether a text has only the characters of a date with a time, or of a part of one.
-#[must_use]
 pub fn looks_like_timestamp(text: &str) -> bool {
     text.contains(['-', ':'])
         && text.bytes().all(|byte| byte.is_ascii_digit() || b"-:.+TZ ".contains(&byte))

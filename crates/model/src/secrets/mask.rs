@@ -25,7 +25,6 @@ const MIN_OPAQUE_TOKEN_LEN: usize = 40;
 const MAX_ENCODING_DEPTH: u8 = 2;
 
 /// Masks a log or a message: PEM blocks, tokens, credentials in URLs, and the value after a name such as `password`.
-#[must_use]
 pub fn mask_text(text: &str) -> String {
     mask_nested(text, MAX_ENCODING_DEPTH)
 }
@@ -33,7 +32,6 @@ pub fn mask_text(text: &str) -> String {
 /// Masks the error message of a program that handles credentials. Unlike [`mask_text`], this keeps the text after a
 /// name such as `token:`, which in an error is the explanation, and it masks every long word as a possible token.
 /// `inputs` are the values that were passed to the program, which are masked too.
-#[must_use]
 pub fn mask_error<'a>(text: &str, inputs: impl IntoIterator<Item = &'a str>) -> String {
     let inputs = inputs.into_iter().filter(|input| input.len() >= MIN_INPUT_LEN);
     let text = without_pem(&Redactor::of_values(inputs.map(str::to_owned).collect()).redact(text));

@@ -58,11 +58,8 @@ pub enum RedactionContext {
     Name,
 }
 
-// === impl Redactor ===
-
 impl Redactor {
     /// A redactor for the secrets of this suite.
-    #[must_use]
     pub fn of(suite: &SuiteSpec) -> Self {
         let mut secrets = Vec::new();
         suite.clone().replace_secrets(|name, value| collect_setting(&mut secrets, name, value));
@@ -70,8 +67,6 @@ impl Redactor {
     }
 
     /// A redactor for the secrets in the arguments of a program.
-    #[doc(hidden)]
-    #[must_use]
     pub fn from_arguments(args: &[String]) -> Self {
         let mut secrets = Vec::new();
         super::replace_secrets_in_arguments(&mut args.to_vec(), &mut |name: &str, value: &str| {
@@ -81,7 +76,6 @@ impl Redactor {
     }
 
     /// A redactor for these secrets.
-    #[must_use]
     pub fn of_values(mut secrets: Vec<String>) -> Self {
         secrets.retain(|secret| secret.len() >= MIN_SECRET_LEN);
         Self { patterns: Patterns::new(all_forms(&secrets)), secrets }
@@ -96,20 +90,16 @@ impl Redactor {
     }
 
     /// This redactor with more secrets.
-    #[doc(hidden)]
-    #[must_use]
     pub fn with_secrets(&self, more: &[String]) -> Self {
         Self::of_values([&self.secrets, more].concat())
     }
 
     /// The secrets that the redactor looks for.
-    #[must_use]
     pub fn secrets(&self) -> &[String] {
         &self.secrets
     }
 
     /// The text with each secret replaced by [`REDACTED`].
-    #[must_use]
     pub fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let (mut out, mut copied) = (String::new(), 0);
         for secret in self.find(text.as_bytes(), RedactionContext::Text) {
@@ -120,8 +110,6 @@ impl Redactor {
     }
 
     /// The ranges of the secrets, sorted and without overlaps. In UTF-8 text they fall on character boundaries.
-    #[doc(hidden)]
-    #[must_use]
     pub fn find(&self, text: &[u8], context: RedactionContext) -> Vec<Range<usize>> {
         let Some(patterns) = &self.patterns else { return Vec::new() };
         let mut ranges = Vec::new();
@@ -135,8 +123,6 @@ impl Redactor {
     }
 
     /// The length of the longest search pattern. A match in escaped text can be longer.
-    #[doc(hidden)]
-    #[must_use]
     pub fn max_pattern_len(&self) -> usize {
         self.patterns.as_ref().map_or(0, |patterns| patterns.automaton.max_pattern_len())
     }
@@ -207,8 +193,6 @@ fn push_or_merge(ranges: &mut Vec<Range<usize>>, new: Range<usize>) {
         None => ranges.push(new),
     }
 }
-
-// === impl Patterns ===
 
 impl Patterns {
     fn new(patterns: BTreeMap<String, PatternKind>) -> Option<Arc<Self>> {

@@ -3,11 +3,13 @@
 
 use std::time::Duration;
 
+use super::missing_workers::{
+    CLUSTERS_WITH_WORKERS_PREFIX, MissingWorkers, names_clusters_with_workers,
+};
 use super::{
     ClusterStatus, Failure, QueueReason, RefusedWorker, RemainingTimeEstimate, RunStatus,
     RunningSpec, SessionStatus, TargetStatus, UnresponsivePeriod, UnsealedAttempt,
 };
-use crate::compat::{CLUSTERS_WITH_WORKERS_PREFIX, MissingWorkers, names_clusters_with_workers};
 use crate::counted::LedgerCounts;
 use crate::event::{Event, EventKind, Phase, Work};
 use crate::ids::{AttemptId, ClusterId, TargetId};
@@ -407,8 +409,6 @@ impl RunStatus {
     }
 
     /// Whether the run has the warning that a cluster has no worker.
-    #[doc(hidden)]
-    #[must_use]
     pub fn waits_for_workers(&self) -> bool {
         self.warnings.iter().any(|warning| MissingWorkers::decode(warning).is_some())
     }
@@ -428,14 +428,11 @@ impl RunStatus {
 }
 
 /// The warning that these clusters have no worker. It is withdrawn when one joins.
-#[must_use]
 pub fn missing_workers_warning(clusters: &[&str]) -> String {
     MissingWorkers { clusters: clusters.to_vec() }.encode()
 }
 
 /// The warning that accompanies [`missing_workers_warning`]. It replaces an earlier one of its kind.
-#[doc(hidden)]
-#[must_use]
 pub fn clusters_with_workers_warning(clusters: &[String]) -> String {
     let names = if clusters.is_empty() { "none".to_owned() } else { clusters.join(", ") };
     format!("{CLUSTERS_WITH_WORKERS_PREFIX}{names}")

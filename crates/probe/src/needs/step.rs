@@ -68,6 +68,7 @@ pub struct Step {
 
 /// The request that a step sends.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(missing_docs, reason = "the variants explain their fields")]
 pub enum Request {
     /// A request to the API server.
     Api { method: String, path: String, headers: Vec<(String, String)>, body: String },
@@ -120,7 +121,6 @@ ask() { dig +short +search +tries=1 +time=3 "$@"; }
 
 impl Step {
     /// Builds the step's request, with its variables substituted.
-    #[must_use]
     pub fn request(&self, variables: &Variables) -> Request {
         let Some((method, path)) = self.method_and_path.split_once(' ') else {
             let pod = variables.substitute(self.pod.as_deref().unwrap_or("pod-$INDEX"));
@@ -152,7 +152,6 @@ impl Step {
     }
 
     /// If the step creates a pod with `nodeName` set, returns that node and the pod's name.
-    #[must_use]
     pub fn bound_pod(&self, variables: &Variables) -> Option<(String, String)> {
         let (node, name) =
             (self.body["spec"]["nodeName"].as_str()?, self.body["metadata"]["name"].as_str()?);
@@ -220,7 +219,6 @@ impl Step {
     }
 
     /// The patterns of the step.
-    #[must_use]
     pub fn patterns(&self) -> [&Pattern; 2] {
         [&self.must_match, &self.must_not_match]
     }

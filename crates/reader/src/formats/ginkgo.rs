@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::time::Duration;
 
-use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_ginkgo::disposition::SpecDisposition;
 use multibeam_ginkgo::report::{
     NodeType, ReportError, SpecSummary, SuiteHeader, read_raw_reports, read_reports,
 };
@@ -13,7 +13,6 @@ use multibeam_results::run_json::timestamp_from_go;
 use serde_json::value::RawValue;
 
 use crate::cases::FileResults;
-pub use crate::compat::formats_ginkgo_names::*;
 use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::FileError;
 use crate::model::{Test, TestRole};
@@ -125,7 +124,6 @@ fn add_suites(content: &mut FileResults, suites: &[SuiteHeader]) -> Result<(), F
 
 /// The name of a spec, in a form that does not depend on the Ginkgo version. The name of a suite node starts with its
 /// type in brackets.
-#[must_use]
 pub fn spec_name(summary: &SpecSummary) -> String {
     let text = match_text(&summary.container_texts, &summary.leaf_text);
     match summary.leaf_node_type {

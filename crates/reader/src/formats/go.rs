@@ -122,8 +122,6 @@ fn failed_outcome(output: &str) -> Outcome {
     Outcome::Failed { state: SpecState::Failed, message: output.trim().to_owned() }
 }
 
-// === impl Reader ===
-
 impl Reader<'_> {
     /// Updates the running tests for one event, and records each test that ends. `key` is `(package, test)`.
     fn handle_event(&mut self, event: Event) -> Result<(), FileError> {
@@ -267,8 +265,6 @@ impl Reader<'_> {
         self.content.add(test, Some(0))
     }
 }
-
-// === impl RunningEntry ===
 
 impl RunningEntry {
     /// Appends output, and returns the change in length. If the output grows too long, its older half is dropped,

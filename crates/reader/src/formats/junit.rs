@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use multibeam_conformance::junit::{ElementEvent, FailedCaseText, JunitError, XmlElementReader};
 use multibeam_conformance::limits::MAX_MESSAGE_BYTES;
-use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_ginkgo::disposition::SpecDisposition;
 use multibeam_model::SpecState;
 
 use super::message;
@@ -89,8 +89,6 @@ pub(crate) fn read(
     }
     .read()
 }
-
-// === impl Reader ===
 
 impl<R: Read> Reader<'_, R> {
     fn read(&mut self) -> Result<(), FileError> {
@@ -321,8 +319,6 @@ impl<R: Read> Reader<'_, R> {
         Ok(())
     }
 }
-
-// === impl Case ===
 
 impl Case {
     /// Applies an attribute in which Ginkgo, GoogleTest, CTest, and others report how a case ended.

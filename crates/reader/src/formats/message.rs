@@ -39,7 +39,6 @@ pub(crate) fn is_go_status_line(line: &str) -> bool {
 }
 
 /// Extracts the message from the text of a `<failure>`. Text that is not in Ginkgo's format is returned whole.
-#[must_use]
 pub fn message(text: &str) -> String {
     let text = text.trim();
     let Some(rest) = STATES.iter().find_map(|state| text.strip_prefix(state)) else {

@@ -33,7 +33,6 @@ pub fn tests_from_report(report: impl Read, path: &Path) -> Result<Vec<Test>, Re
 ///
 /// # Errors
 /// As [`tests_from_report`].
-#[doc(hidden)]
 pub fn tests_with_roster(
     report: impl Read,
     path: &Path,
@@ -53,7 +52,6 @@ pub fn run_from_summary(
 }
 
 /// Builds a run from its summary, and from the tests and roster of each target in the summary's order.
-#[doc(hidden)]
 pub fn run_with_rosters(
     summary: &RunJson,
     tests: impl IntoIterator<Item = Result<(Vec<Test>, SpecRoster), ReadError>>,

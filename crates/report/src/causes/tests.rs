@@ -2,7 +2,7 @@
 //! cluster with one injected fault. It holds the prefixes of the correct cause titles, and abridged evidence.
 
 use multibeam_evidence::cause::FailureObservations;
-use multibeam_evidence::record::{Evidence, FailedSpecEvidence, RequirementEvidence};
+use multibeam_evidence::record::{Evidence, FailedSpecEvidence};
 use serde_json::{Value, from_value};
 
 use super::{Cause, FailureCategory, RecognizedCause, find_proven_cause, known_cause};
@@ -23,7 +23,7 @@ fn faults() -> Vec<(String, Value)> {
 
 /// Returns the title of the cause that is detected for a failure, given the evidence in `cluster`.
 fn cause_title(failed: &Value, cluster: &Value) -> Option<String> {
-    let [spec_requirements, cluster_requirements]: [RequirementEvidence; 2] =
+    let [spec_requirements, cluster_requirements]: [Evidence; 2] =
         [failed, cluster].map(|part| from_value(part.clone()).unwrap());
     let (spec, cluster): (FailedSpecEvidence, Evidence) =
         (from_value(failed["spec"].clone()).unwrap(), from_value(cluster.clone()).unwrap());
@@ -130,9 +130,9 @@ fn the_legacy_sign_field_of_a_cause_is_still_readable() {
             is_one_message: true,
             members: Vec::new(),
         };
-        cause.sign.map(|sign| sign.title)
+        cause.known.map(|known| known.title)
     };
-    assert_eq!(sign("etcdserver: leader changed"), Some("etcd did not answer"));
-    assert_eq!(sign("ErrImagePull"), Some("Images could not be pulled"));
-    assert_eq!(sign("expected 1 to equal 2"), None);
+    assert_eq!(sign("etcdserver: leader changed").as_deref(), Some("etcd did not answer"));
+    assert_eq!(sign("ErrImagePull").as_deref(), Some("Images could not be pulled"));
+    assert_eq!(sign("expected 1 to equal 2").as_deref(), None);
 }

@@ -6,12 +6,12 @@ use multibeam_pages::{
     Column, Markup, State, badge, escape_unprintable, html, table, verdict_banner,
 };
 use multibeam_results::TargetJson;
-use multibeam_text::internal::to_sentence;
+use multibeam_text::to_sentence;
 
 use super::FailureLinks;
 use super::formatting::{count, join_with_and, render_message};
-use crate::compat::describe_certification_reason;
 use crate::input::{Certificate, ConformanceAnswer, Problem, Run, Target};
+use crate::stored::describe_certification_reason;
 
 const RUN_NOT_ENDED_MESSAGE: &str = "Not yet. The run has not ended.";
 const UNDECIDABLE_MESSAGE: &str = "These results are not enough to decide.";
@@ -71,8 +71,8 @@ pub(super) fn short_section(run: &Run, links: &FailureLinks<'_>) -> Markup {
     }
 }
 
-/// Renders the full section. `lists` names, for each target, the source of its list of required tests.
-pub(super) fn section(run: &Run, lists: &[String], links: &FailureLinks<'_>) -> Markup {
+/// Renders the full section.
+pub(super) fn section(run: &Run, links: &FailureLinks<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
         let (state, answer) = unverified_answer(run);
         return html! { (verdict_banner(state, &answer)) (recorded_obstacles_and_notes(run)) };
@@ -97,10 +97,11 @@ pub(super) fn section(run: &Run, lists: &[String], links: &FailureLinks<'_>) -> 
         }
     };
     let mut by_list: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for (list, target) in
-        lists.iter().zip(&run.summary.targets).filter(|(list, _)| !list.is_empty())
-    {
-        by_list.entry(list).or_default().push(target.name.clone());
+    for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
+        let list = target.certificate.as_ref().map(|certificate| &certificate.test_list);
+        if let Some(list) = list.filter(|list| !list.is_empty()) {
+            by_list.entry(list).or_default().push(summary.name.clone());
+        }
     }
     let columns = [
         Column::Text("Target"),
@@ -185,6 +186,7 @@ fn empty_certificate() -> Certificate {
     Certificate {
         answer: ConformanceAnswer::No,
         release: String::new(),
+        test_list: String::new(),
         required: 0,
         passed: Some(0),
         problems: Vec::new(),

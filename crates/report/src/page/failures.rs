@@ -5,13 +5,13 @@ mod evidence;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_compare::input::Outcome;
 use multibeam_compare::message::truncate_to_bytes;
 use multibeam_compare::{Comparison, FailingSpec, FailureGroup, compare};
 use multibeam_pages::{
     Markup, PreEscaped, State, badge, card, code_block, definition_list, escape_unprintable,
     filter_input, html,
 };
+use multibeam_reader::outcomes::Outcome;
 use multibeam_results::summary::Summary;
 
 use super::budget::SizeBudget;

@@ -4,12 +4,12 @@
 use multibeam_pages::{Column, Markup, State, badge, escape_unprintable, html, table};
 use multibeam_results::TargetJson;
 use multibeam_results::summary::{Summary, TargetSummary};
-use multibeam_text::internal::to_sentence;
+use multibeam_text::to_sentence;
 
 use super::formatting::{count, format_time, render_message};
-use crate::compat::merge_problems;
 use crate::evidence::describe_lost_files;
 use crate::input::Run;
+use crate::stored::merge_problems;
 
 /// How many lost attempts are listed for each target.
 const MAX_LOSSES: usize = 200;

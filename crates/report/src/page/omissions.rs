@@ -7,9 +7,9 @@ use multibeam_reader::roster::OmittedSpecs;
 use super::formatting::{count, render_message};
 use crate::input::Run;
 
-pub(super) fn section(run: &Run, omissions: &[OmittedSpecs]) -> Markup {
+pub(super) fn section(run: &Run) -> Markup {
     html! {
-        @for (target, OmittedSpecs { skipped, unmatched_term_warnings: unmatched }) in run.summary.targets.iter().zip(omissions) {
+        @for (target, OmittedSpecs { skipped, unmatched_term_warnings: unmatched }) in run.summary.targets.iter().zip(run.targets.iter().map(|target| &target.omissions)) {
             @let name = html! { strong { (escape_unprintable(&target.name)) ": " } };
             @for sentence in unmatched { p { (name) (render_message(sentence)) "." } }
             @let specs: usize = skipped.iter().map(|group| group.specs.len()).sum();

@@ -3,7 +3,7 @@
 use multibeam_pages::{Column, Markup, badge, escape_unprintable, html, short_duration, table};
 use multibeam_results::TargetJson;
 use multibeam_results::summary::{Summary, TargetSummary};
-use multibeam_text::internal::capitalize_first;
+use multibeam_text::capitalize_first;
 
 use super::verdict_badge_state;
 use crate::input::Run;

@@ -1,20 +1,24 @@
 //! Tests the complete HTML report, rendered from synthetic runs.
 
-use multibeam_compare::input::{Outcome, Target as Outcomes};
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
-use multibeam_results::compat::UNCERTIFIED_REASON;
+use multibeam_reader::outcomes::{Outcome, Target as Outcomes};
+use multibeam_results::stored::UNCERTIFIED_REASON;
 use serde_json::json;
 
-use super::page;
+use super::render_standalone;
 use crate::foreign::{results_from_outcomes, synthesize_run_json};
 use crate::input::{
     Certificate, Commands, ConformanceAnswer, ConformanceListEntry, Problem, Run, Target,
 };
 use crate::log::{Event, Log, Step};
 use crate::reading::{ExecutionOutcome, ReportedResults, SpecExecution};
+
+fn page(run: &Run) -> String {
+    render_standalone(run, &[])
+}
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -114,6 +118,7 @@ fn suite_output_is_escaped() {
     target.version = Some(HOSTILE.to_owned());
     target.certificate = Some(Certificate {
         answer: ConformanceAnswer::No,
+        test_list: String::new(),
         release: HOSTILE.to_owned(),
         required: 1,
         passed: Some(0),
@@ -166,6 +171,7 @@ fn passing_certificate() -> Certificate {
         ConformanceListEntry { since: "v1.9".to_owned(), description: "It MUST work.".to_owned() };
     Certificate {
         answer: ConformanceAnswer::Yes,
+        test_list: String::new(),
         release: "v1.36".to_owned(),
         required: 1,
         passed: Some(1),

@@ -35,13 +35,11 @@ pub struct ExportMetadata {
 
 impl ExportMetadata {
     /// The metadata of a target; `None` if the target has no suite, or its specs were never listed.
-    #[must_use]
     pub fn of(run: &RunJson, target: &TargetJson) -> Option<Self> {
         target.suite.as_ref().map(|_| Self::of_any(run, target))
     }
 
     /// The metadata of a target, even if it has no suite.
-    #[must_use]
     pub fn of_any(run: &RunJson, target: &TargetJson) -> Self {
         let suite = target.suite.as_ref();
         // Without an exact version, the text is a range such as "2.12.0 or newer, older than 2.18.0".

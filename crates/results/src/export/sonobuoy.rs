@@ -15,7 +15,6 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::archive::Archive;
-pub use crate::compat::export_sonobuoy_names::*;
 use crate::error::ExportError;
 use crate::export::metadata::ExportMetadata;
 use crate::input::ArchiveInput;
@@ -92,7 +91,6 @@ impl<'a, W: Write> Tarball<'a, W> {
     ///
     /// # Errors
     /// When a file cannot be read, is not a report, or changes in the meantime, or the output cannot be written.
-    #[doc(hidden)]
     pub fn add_suite(&mut self, files: Files<'_>) -> Result<(), ExportError> {
         let metadata = self.metadata;
         let mut items =
@@ -122,7 +120,6 @@ impl<'a, W: Write> Tarball<'a, W> {
     ///
     /// # Errors
     /// When the output cannot be written.
-    #[doc(hidden)]
     pub fn add_plugin_definition(
         &mut self,
         plugin: &str,
@@ -149,7 +146,6 @@ impl<'a, W: Write> Tarball<'a, W> {
     ///
     /// # Errors
     /// When the output cannot be written.
-    #[doc(hidden)]
     pub fn add_plugin_results(
         &mut self,
         plugin: &str,
@@ -179,7 +175,6 @@ fn config(metadata: &ExportMetadata, plugins: &[&str]) -> Value {
 }
 
 /// A UUID of version 8 (RFC 9562, custom data). The same target of a run always has the same UUID.
-#[must_use]
 pub fn uuid(metadata: &ExportMetadata) -> String {
     let name = format!("{}\0{}", metadata.run, metadata.target);
     let mut bytes = [0; 16];

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use multibeam_model::outcome::Verdict;
 use serde::Serialize;
 
-pub use crate::compat::export_testgrid_names::*;
 use crate::error::ExportError;
 use crate::export::metadata::ExportMetadata;
 use crate::layout::{E2E_LOG, JUNIT};
@@ -39,7 +38,6 @@ struct FinishedJson {
 }
 
 /// The build number. It is the start time, because TestGrid needs higher numbers for later builds.
-#[must_use]
 pub fn build_number(export: &ExportMetadata) -> String {
     export.started.to_string()
 }

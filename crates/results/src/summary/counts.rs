@@ -39,14 +39,11 @@ fn is_zero(number: &u32) -> bool {
 
 impl SpecResultCounts {
     /// The counts of a target (one cluster configuration under test), from its live status.
-    #[must_use]
     pub fn from_live_status(target: &TargetStatus) -> Self {
         Self::within_run(&RunStatus::default(), target)
     }
 
     /// The counts of one of the targets of a run that may still be under way.
-    #[doc(hidden)]
-    #[must_use]
     pub fn within_run(run: &RunStatus, target: &TargetStatus) -> Self {
         Self::from_status(target, &Interruption::from_live_status(run, target))
     }
@@ -86,7 +83,6 @@ impl SpecResultCounts {
     }
 
     /// All counts with their labels.
-    #[must_use]
     pub fn labeled(self) -> [(&'static str, u32); 8] {
         [
             ("done before", self.done_before),
@@ -101,14 +97,12 @@ impl SpecResultCounts {
     }
 
     /// The column labels for a table of these counts: `passed`, `failed`, and every other count that is not zero.
-    #[must_use]
     pub fn columns(self) -> Vec<&'static str> {
         let with_required_columns = Self { passed: 1, failed: 1, ..self }.labeled().into_iter();
         with_required_columns.filter(|(_, number)| *number > 0).map(|(label, _)| label).collect()
     }
 
     /// The count with this column label.
-    #[must_use]
     pub fn count_for_column(self, column: &str) -> u32 {
         self.labeled()
             .into_iter()
@@ -117,13 +111,11 @@ impl SpecResultCounts {
     }
 
     /// The selected specs.
-    #[must_use]
     pub fn selected(self) -> u32 {
         saturating_sum(self.labeled().map(|(_, number)| number))
     }
 
     /// The specs that have a result.
-    #[must_use]
     pub fn finished(self) -> u32 {
         self.selected().saturating_sub(saturating_sum([self.interrupted, self.not_run]))
     }

@@ -8,8 +8,8 @@ use multibeam_model::spec_text::collapse_white_space;
 use multibeam_model::status::{RunStatus, TargetStatus};
 
 use super::last_activity;
-use crate::compat::mentions_stop;
 use crate::run_json::{RunJson, TargetJson};
+use crate::stored::mentions_stop;
 
 /// Identifies which specs of a target (one cluster configuration under test) a stop or a cancellation interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +23,6 @@ impl Interruption {
     /// Determines from `run.json` whether a target was stopped or cancelled. The target's own verdict and cause matter
     /// as well as the run's state: the target may have finished before the run was stopped, or may have been merged in
     /// from another run that was stopped.
-    #[must_use]
     pub fn from_run_json(run: &RunJson, target: &TargetJson) -> Self {
         let is_cut_short = !matches!(target.verdict, Some(Verdict::Passed | Verdict::Failed))
             && (run.is_cancelled_or_unfinished()
@@ -38,7 +37,6 @@ impl Interruption {
 
     /// Determines from a run's live status whether one of its targets was stopped or cancelled. Specs that a stop
     /// interrupts have no events, so only a status that was read from files can have them.
-    #[must_use]
     pub fn from_live_status(run: &RunStatus, target: &TargetStatus) -> Self {
         let is_ending = run.cancelling || last_activity(run).is_none();
         let is_cut_short =
@@ -51,7 +49,6 @@ impl Interruption {
     }
 
     /// Whether a spec or suite node in this state was merely interrupted, and so is not a failure.
-    #[must_use]
     pub fn was_merely_interrupted(&self, name: &str, state: SpecState) -> bool {
         state == SpecState::Interrupted
             && self
@@ -61,7 +58,6 @@ impl Interruption {
     }
 
     /// Whether the target may have been stopped or cancelled.
-    #[must_use]
     pub fn may_have_occurred(&self) -> bool {
         self.exceptions.is_some()
     }

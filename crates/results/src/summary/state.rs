@@ -37,7 +37,6 @@ pub enum RunState {
 
 impl RunState {
     /// The state that `run.json` alone shows.
-    #[must_use]
     pub fn from_run_json(run: &RunJson) -> Self {
         match run.verdict {
             _ if run.resumable => Self::Stopped,
@@ -63,20 +62,17 @@ impl RunState {
     }
 
     /// Whether a `multibeam` process is still executing the run.
-    #[must_use]
     pub fn is_under_way(self) -> bool {
         use RunState::{Cancelling, Finishing, Queued, Running, Starting};
         matches!(self, Starting | Queued | Running | Cancelling | Finishing)
     }
 
     /// Whether `run --resume` continues the run.
-    #[must_use]
     pub fn is_resumable(self) -> bool {
         matches!(self, Self::Stopped | Self::Died)
     }
 
     /// The state's name in all outputs.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Starting => "starting",

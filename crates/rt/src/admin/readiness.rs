@@ -51,14 +51,12 @@ enum Cause {
 
 impl Readiness {
     /// Creates a readiness without latches.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
     /// Adds a latch. `name` appears in `/ready` and as a metric label, so it must be one of a few fixed words, such as
     /// `leader`.
-    #[must_use]
     pub fn latch(&self, name: &'static str) -> ReadinessLatch {
         let before = self.lock().insert(name, Some(("starting".into(), Cause::Problem)));
         debug_assert!(before.is_none(), "two latches are called {name}");
@@ -66,7 +64,6 @@ impl Readiness {
     }
 
     /// The components that are not ready, by name; empty when the service is ready.
-    #[must_use]
     pub fn unready(&self) -> Vec<UnreadyComponent> {
         let unready = |(&name, state): (&&'static str, &LatchState)| {
             state.clone().map(|(reason, _)| UnreadyComponent { name, reason })
@@ -95,20 +92,17 @@ impl Readiness {
 
 impl ReadinessLatch {
     /// Marks this component as ready.
-    #[doc(hidden)]
     pub fn set_ready(&self) {
         self.readiness.set(self.name, None);
     }
 
     /// Marks this component as not ready. `reason` is human-readable, such as `no leader` or `the disk is full`.
-    #[doc(hidden)]
     pub fn set_unready(&self, reason: impl Into<Cow<'static, str>>) {
         self.readiness.set(self.name, Some((reason.into(), Cause::Problem)));
     }
 
     /// Marks this component as waiting for other services. This is like [`Self::set_unready`], but `/ready?waiting=ok`
     /// still answers 200, so that a rollout continues.
-    #[doc(hidden)]
     pub fn set_waiting(&self, reason: impl Into<Cow<'static, str>>) {
         self.readiness.set(self.name, Some((reason.into(), Cause::Waiting)));
     }

@@ -8,7 +8,6 @@ use tonic::{Code, Status};
 use crate::backoff::{Recover as _, Recovery, root_cause_message};
 
 /// Whether another server may answer differently. That is so for every error, except an objection to the request.
-#[must_use]
 pub fn is_server_fault(status: &Status) -> bool {
     use Code::{AlreadyExists, FailedPrecondition, InvalidArgument, NotFound, OutOfRange};
     !matches!(
@@ -37,7 +36,6 @@ impl Refusals {
 
     /// The error for the caller, if every server has answered that a retry cannot help, or a majority denies the caller's
     /// role. A failed connection is never permanent, because even a certificate can be replaced while its server runs.
-    #[must_use]
     pub fn permanent_error(&self) -> Option<Status> {
         let is_permanent =
             |status: &Status| status.source().is_none() && status.recovery() == Recovery::GiveUp;

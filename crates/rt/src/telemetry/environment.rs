@@ -13,7 +13,6 @@ pub struct Collector {
 impl Collector {
     /// Reads the variables that decide whether and where traces are exported. The exporter reads the others
     /// itself: headers, timeouts, compression, sampling, batches, and the resource.
-    #[must_use]
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
         let non_empty = |name: &str| {
             let value = variable(name).map(|value| value.trim().to_owned());

@@ -132,8 +132,6 @@ impl Incoming {
     ///
     /// # Panics
     /// If it was taken before.
-    #[must_use]
-    #[doc(hidden)]
     pub fn take_closer(&mut self) -> ConnectionCloser {
         self.closer.take().expect("taken once, by the server's task")
     }

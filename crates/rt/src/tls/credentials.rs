@@ -76,20 +76,16 @@ impl Credentials {
     }
 
     /// The holder that the certificate names. A renewed certificate cannot change it.
-    #[must_use]
     pub fn identity(&self) -> &Identity {
         &self.0.identity
     }
 
     /// When the certificate in use or one of its intermediate CAs expires, in seconds since 1970.
-    #[doc(hidden)]
-    #[must_use]
     pub fn not_after(&self) -> u64 {
         self.lock().current.not_after
     }
 
     /// How many times changed files were loaded.
-    #[must_use]
     pub fn renewals(&self) -> u64 {
         self.0.renewals.load(Ordering::Acquire)
     }
@@ -121,7 +117,6 @@ impl Credentials {
     ///
     /// # Panics
     /// Outside of a tokio runtime.
-    #[doc(hidden)]
     pub fn spawn_reloader(&self, spawner: &Spawner) {
         let this = self.clone();
         spawner.spawn_until_drain("certificates", async move { this.refresh_forever().await });

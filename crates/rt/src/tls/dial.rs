@@ -42,7 +42,6 @@ impl Credentials {
     ///
     /// # Panics
     /// The returned function panics if `host` is not a DNS name.
-    #[doc(hidden)]
     pub fn dial_through<S: Io, F: Future<Output = io::Result<S>> + Send + 'static>(
         self,
         host: &'static str,

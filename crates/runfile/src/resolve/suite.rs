@@ -112,7 +112,7 @@ pub(super) fn resolve(
         expander.error_once(Code::BadLabelFilter, source, message, Some(error.hint));
     }
     if raw.skips_idle_waits {
-        crate::compat::set_skip_idle_waits_variable(&mut env);
+        env.insert("MULTIBEAM_SKIP_IDLE_WAITS".to_owned(), "1".to_owned());
     }
     let focus = expand_patterns("focus", suite.focus.as_ref(), row, expander);
     let skip = expand_patterns("skip", suite.skip.as_ref(), row, expander);

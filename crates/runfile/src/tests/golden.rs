@@ -52,7 +52,7 @@ fn bad_files_give_the_expected_diagnostics() {
     let mut mismatches = Vec::new();
     for path in files {
         let bytes = fs::read(&path).unwrap();
-        match parse_bytes("run.yaml", &bytes) {
+        match parse_bytes("run.yaml", &bytes, None) {
             Ok(_) => mismatches.push(format!("{} was accepted", path.display())),
             Err(diagnostics) => {
                 assert_valid_diagnostics(&path, &diagnostics, &String::from_utf8(bytes).unwrap());
@@ -133,7 +133,8 @@ fn a_matrix_gives_all_combinations_except_the_excluded_ones() {
 
 #[test]
 fn bytes_that_are_not_text_are_reported() {
-    let diagnostics = parse_bytes("run.yaml", b"apiVersion: x\nn\xc3\xa4me: \xff\n").unwrap_err();
+    let diagnostics =
+        parse_bytes("run.yaml", b"apiVersion: x\nn\xc3\xa4me: \xff\n", None).unwrap_err();
     assert_eq!(diagnostics.items.len(), 1);
     assert_eq!((diagnostics.items[0].line, diagnostics.items[0].column), (2, 7));
 }

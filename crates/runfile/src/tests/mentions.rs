@@ -1,8 +1,8 @@
 //! Tests that the files and directories that a run file refers to are returned with their positions, even if the run
 //! file has errors.
 
-use crate::examine;
 use crate::mention::{MentionedResource, ResourceMention};
+use crate::read;
 
 const TEXT: &str = "apiVersion: multibeam.dev/v1
 kind: Run
@@ -42,7 +42,7 @@ fn describe(mention: &ResourceMention) -> (usize, usize, String) {
 
 #[test]
 fn everything_that_is_named_has_a_position() {
-    let file = examine("run.yaml", TEXT.as_bytes(), None);
+    let file = read("run.yaml", TEXT.as_bytes(), None);
     assert_eq!(file.run, None, "the empty kubeconfig is a mistake");
     assert_eq!(file.found.items.len(), 1, "{}", file.found);
     let mentions: Vec<_> = file.mentions.iter().map(describe).collect();
@@ -65,7 +65,7 @@ fn everything_that_is_named_has_a_position() {
         expected.map(|(line, column, description)| (line, column, description.to_owned()))
     );
     let (good, mentions) = (TEXT.replace(", kubeconfig: ''", ""), file.mentions);
-    let file = examine("run.yaml", good.as_bytes(), None);
+    let file = read("run.yaml", good.as_bytes(), None);
     assert_eq!(file.run.expect("no mistakes").targets.len(), 4);
     assert_eq!(file.mentions, mentions);
 }
@@ -73,7 +73,7 @@ fn everything_that_is_named_has_a_position() {
 #[test]
 fn a_file_that_is_not_a_run_file_names_nothing() {
     for text in ["", "suite: [", "apiVersion: multibeam.dev/v9\nsuite: {binary: x}\n"] {
-        let file = examine("run.yaml", text.as_bytes(), None);
+        let file = read("run.yaml", text.as_bytes(), None);
         assert!(file.run.is_none() && file.found.has_errors() && file.mentions.is_empty());
     }
 }

@@ -8,7 +8,7 @@ use crate::{Styles, example_text, parse, parse_bytes};
 
 /// Parses `bytes` and checks the invariants of the run or the diagnostics. Returns the run, if the file is valid.
 fn parse_and_check(bytes: &[u8]) -> Option<RunFile> {
-    match parse_bytes("run.yaml", bytes) {
+    match parse_bytes("run.yaml", bytes, None) {
         Ok(parsed) => {
             assert!(!parsed.warnings.has_errors());
             assert!(!parsed.run.targets.is_empty());

@@ -122,7 +122,7 @@ fn files_with_type_errors_are_invalid_under_the_schema() {
         let Some(value) = to_json(&text) else {
             continue;
         };
-        let diagnostics = parse_bytes("run.yaml", text.as_bytes()).unwrap_err();
+        let diagnostics = parse_bytes("run.yaml", text.as_bytes(), None).unwrap_err();
         let has_type_error = diagnostics.items.iter().any(|d| {
             d.severity == Severity::Error
                 && types.contains(&d.code)

@@ -11,8 +11,3 @@ mod unpack;
 
 pub use options::{PluginOptions, PluginVariable};
 pub use plan::check;
-#[expect(deprecated, reason = "it was released")]
-pub use stage::last_status;
-
-pub use crate::compat::addons_plugins_names::*;
-pub use crate::results::runs::compat::without_phase::{are_running, socket};

@@ -36,7 +36,6 @@ pub struct ReportDir {
 
 impl ReportDir {
     /// Parses the report directory and prefix from a suite's arguments.
-    #[must_use]
     pub fn from_suite_args(args: &[String]) -> Option<Self> {
         let path = last_flag_value(args, REPORT_DIR_FLAG).filter(|path| !path.is_empty())?.into();
         Some(Self { path, prefix: last_flag_value(args, "report-prefix").unwrap_or_default() })

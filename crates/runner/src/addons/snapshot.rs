@@ -16,7 +16,6 @@ use multibeam_results::{RunJson, TargetJson};
 use serde::{Deserialize, Serialize};
 
 use crate::addons::plugins::plan::PluginPlan;
-pub use crate::compat::addons_snapshot_names::*;
 use crate::run::new_kubeconfigs::NewKubeconfigs;
 use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::clusters::open_cluster;
@@ -26,7 +25,6 @@ use crate::support::files::{MAX_TEXT, read_limited, write_error, write_json};
 use crate::support::notice::Notices;
 
 /// A run's snapshot directory, with a subdirectory for each cluster. No target can have this name.
-#[doc(hidden)]
 pub const SNAPSHOTS_DIR: &str = "_snapshot";
 
 /// The file in a run's `.multibeam` directory that says which snapshots to take when the run ends.
@@ -41,7 +39,6 @@ const MAX_GAPS_SHOWN: usize = 5;
 /// How to get the journals of nodes whose kubelets do not serve them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[serde(rename = "Journals")]
 pub enum JournalAccess {
     /// Omit these journals.
     #[default]

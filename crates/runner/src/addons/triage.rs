@@ -10,8 +10,6 @@ use std::time::Duration;
 pub use multibeam_runfile::bounds::MAX_ISOLATED_RETRY_SPECS;
 pub use triage_file::read_triage;
 
-pub use crate::run::compat::{Budget, TriageOptions};
-
 /// The default limit on how many failed specs `--confirm-failures` retries.
 pub const DEFAULT_MAX_RETRIED_SPECS: u32 = 10;
 

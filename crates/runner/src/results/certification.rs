@@ -16,9 +16,9 @@ use multibeam_model::SpecState;
 use multibeam_model::outcome;
 use multibeam_model::tested_clusters::SEVERAL_BUILDS_REASON;
 use multibeam_reader::RunResults;
-use multibeam_results::compat::REQUIRED_TESTS_UNKNOWN_NOTE;
 use multibeam_results::layout::{E2E_LOG, JUNIT, REQUIRED_TESTS};
 use multibeam_results::run_json::SpecsJson;
+use multibeam_results::stored::REQUIRED_TESTS_UNKNOWN_NOTE;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_shards::Shard;
 
@@ -47,7 +47,6 @@ pub enum CertificationObstacle {
 
 impl CertificationObstacle {
     /// Finds the first setting that rules out certification of a target.
-    #[must_use]
     pub fn find(run: &RunJson, target: &TargetJson) -> Option<Self> {
         let mode = run.mode.as_ref().filter(|mode| mode.cannot_certify.is_some());
         (Shard::from_labels(&target.labels).map(Self::Shard))
@@ -55,6 +54,14 @@ impl CertificationObstacle {
             .or(run.skips_idle_waits_in(target).then_some(Self::SkippedIdleWaits))
             .or_else(|| run.rerun_of.clone().map(Self::Rerun))
             .or_else(|| mode.map(|mode| Self::Mode(mode.name.clone())))
+    }
+
+    fn rule(&self) -> Rule {
+        match self {
+            Self::Shard(_) => Rule::RunShard,
+            Self::Repeated | Self::Rerun(_) => Rule::RunRepeat,
+            Self::SkippedIdleWaits | Self::Mode(_) => Rule::RunDry,
+        }
     }
 }
 
@@ -72,10 +79,6 @@ impl fmt::Display for CertificationObstacle {
 
 /// Checks whether a target's log and JUnit file (`evidence`) can be certified. `required_lists` has the required tests
 /// of each release.
-///
-/// An obstacle that only the run's summary shows, such as sharding, is reported under `Rule::RunDry`, the rule that
-/// also rejects dry runs.
-#[must_use]
 pub fn verify_certifiability(
     run: &RunJson,
     target: &TargetJson,
@@ -91,16 +94,20 @@ pub fn verify_certifiability(
     // If the target did not pass, `verify_with` has usually rejected its files already. Add the target's verdict as an
     // obstacle only if it has not, so that the failure is reported once.
     let obstacle = match (CertificationObstacle::find(run, target), target.verdict) {
-        (Some(obstacle), _) => Some(obstacle.to_string()),
-        _ if has_mixed_builds(evidence) => Some(SEVERAL_BUILDS_REASON.to_owned()),
-        _ if has_programmatic_focus(evidence) => Some("its suite focuses specs itself".to_owned()),
+        (Some(obstacle), _) => Some((obstacle.rule(), obstacle.to_string())),
+        _ if has_mixed_builds(evidence) => {
+            Some((Rule::RunBuilds, SEVERAL_BUILDS_REASON.to_owned()))
+        }
+        _ if has_programmatic_focus(evidence) => {
+            Some((Rule::RunDry, "its suite focuses specs itself".to_owned()))
+        }
         (None, Some(outcome::Verdict::Passed)) => None,
         _ if verification.verdict == Verdict::NotVerified => None,
-        (None, Some(verdict)) => Some(format!("its verdict is {verdict}")),
-        (None, None) => Some("it has not ended".to_owned()),
+        (None, Some(verdict)) => Some((Rule::RunDry, format!("its verdict is {verdict}"))),
+        (None, None) => Some((Rule::RunDry, "it has not ended".to_owned())),
     };
-    if let Some(obstacle) = obstacle {
-        verification.add_violation(Rule::RunDry, obstacle);
+    if let Some((rule, message)) = obstacle {
+        verification.add_violation(rule, message);
     }
     verification
 }
@@ -120,14 +127,12 @@ fn has_mixed_builds(evidence: &Evidence) -> bool {
 }
 
 /// The release of a target's suite.
-#[must_use]
 pub fn suite_release(target: &TargetJson) -> Option<Release> {
     Release::parse(target.suite.as_ref()?.version.as_deref()?)
 }
 
 /// Whether a target covers more than half of the required tests, which distinguishes a conformance run from a smoke
 /// test. `count_specs` chooses which specs count, such as the passed ones. `None` if the target's release is unknown.
-#[must_use]
 pub fn covers_most_required_tests(
     target: &TargetJson,
     count_specs: fn(&SpecsJson) -> u32,
@@ -167,7 +172,6 @@ pub struct CertificationAnswer {
 
 impl CertificationAnswer {
     /// Whether the target can be certified.
-    #[must_use]
     pub fn is_certifiable(&self) -> bool {
         self.verification
             .as_ref()
@@ -175,7 +179,6 @@ impl CertificationAnswer {
     }
 
     /// The answer in a few words.
-    #[must_use]
     pub fn headline(&self) -> &'static str {
         match self.verification.as_ref().map(|verification| verification.verdict) {
             Some(Verdict::Verified) => CERTIFIABLE_HEADLINE,
@@ -185,7 +188,6 @@ impl CertificationAnswer {
     }
 
     /// The number of required tests that passed and, unless the target is certifiable, the reasons why not.
-    #[must_use]
     pub fn details(&self) -> Vec<String> {
         match &self.verification {
             Some(verification) => {

@@ -13,7 +13,6 @@ use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::coordinator::v1::{LearnRequest, ReadHistoryRequest};
 use multibeam_rt::endpoints::Endpoints;
 
-pub use crate::compat::results_history_names::*;
 use crate::services::connect;
 use crate::services::served::RunClient;
 use crate::support::blocking::block_on;
@@ -29,8 +28,6 @@ pub enum HistoryStore {
     /// A remote coordinator service.
     There(Box<CoordinatorClient<Endpoints>>),
 }
-
-// === impl HistoryStore ===
 
 impl HistoryStore {
     /// Opens the store of the coordinator that `location` names, or else the file in the `results` directory.

@@ -12,17 +12,14 @@ use std::path::{Path, PathBuf};
 pub use html_report::{HtmlReport, KnownCause};
 use multibeam_files::OutputDir;
 use multibeam_reader::own::is_from_other_tool;
-#[doc(hidden)]
 pub use multibeam_report::clusters::ClusterBreakdown;
 use multibeam_report::page::render_standalone;
 use multibeam_results::layout::HTML_REPORT;
 use multibeam_state::RunDirOwner;
 pub(crate) use run_data::failed_suite_nodes;
 
-pub use crate::compat::results_page_names::*;
 use crate::results::certification::certification_answers;
 use crate::results::runs::checksums::{add_missing_checksums, has_final_checksums};
-pub use crate::results::runs::compat::without_phase::add;
 use crate::results::runs::paste::RunAt;
 use crate::results::runs::read::RunResults;
 use crate::results::runs::run_json::add_failure_causes;
@@ -47,8 +44,8 @@ pub fn write_html_report(
             let html = match enclosed::render_enclosed_run(path)? {
                 Some(html) => html,
                 None => {
-                    let (run, details) = other_tools::load_report_data(path, notices)?;
-                    render_standalone(&run, &[], &details)
+                    let run = other_tools::load_report_data(path, notices)?;
+                    render_standalone(&run, &[])
                 }
             };
             (html, foreign_report_path(path))
@@ -87,10 +84,10 @@ pub(crate) fn write_report_and_checksums(
         });
     let has_checksums = has_final_checksums(directory);
     let report = match report_data {
-        Ok(run_data::ReportData { run, details, verifications }) => {
+        Ok(run_data::ReportData { run, verifications }) => {
             let certification =
                 certification_answers(&run_results.summary, directory, verifications);
-            let report = HtmlReport::new(run, details, certification, path);
+            let report = HtmlReport::new(run, certification, path);
             if !has_checksums && let Err(error) = add_failure_causes(dir_lock, &report) {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }
@@ -151,7 +148,6 @@ pub fn render_run_html(
 ///
 /// # Errors
 /// When the run's results cannot be read.
-#[doc(hidden)]
 pub fn render_html(
     directory: &Path,
     results_dir: &Path,

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_kubernetes::pods::objects::docker_config_path;
-use multibeam_model::compat::{idle_waits, repeat_mode};
 use multibeam_model::run::{PodSpec, RunSpec};
+use multibeam_model::{idle_waits, round::repeat_mode};
 use multibeam_worker::discover::inspect_blocking;
 
 use super::options::{RunOptions, StoredProbeMode};

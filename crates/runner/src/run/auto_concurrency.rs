@@ -24,7 +24,6 @@ const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);
 /// `fallback_capacity` is used for a cluster that cannot be queried.
 ///
 /// This is only an estimate, because the run's workers take their own measurements.
-#[doc(hidden)]
 pub async fn estimate_auto_concurrency(
     run: &RunSpec,
     fallback_capacity: Option<Capacity>,

@@ -104,7 +104,6 @@ impl Run {
 
     /// Like [`Self::resume`], but keeps this builder's options. Any specs, clusters, and plugins set on the builder
     /// must match the original run.
-    #[doc(hidden)]
     pub fn into_resume(self, run: Option<String>, force: bool) -> Self {
         let repeated_flags = GivenFlags::from_run(&self);
         let Self { location, options, is_detached, notices, .. } = self;
@@ -127,7 +126,6 @@ impl Run {
 
     /// Runs only this target of the run file. Non-empty `clusters` replace the target's clusters, and require `target`
     /// to be set.
-    #[doc(hidden)]
     pub fn only_target(self, target: Option<String>, clusters: ClusterSelection) -> Self {
         Self { only_target: target, cluster_overrides: clusters, ..self }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use multibeam_ginkgo::argv::given::take_flag_values;
-use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_ginkgo::disposition::SpecDisposition;
 use multibeam_model::SpecState;
 use multibeam_model::event::EventKind;
 use multibeam_model::outcome::Verdict;

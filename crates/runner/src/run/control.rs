@@ -35,7 +35,6 @@ impl Control {
 
     /// Kills the suite processes that are still cleaning up after a stop. The results are written, and the run can be
     /// resumed.
-    #[doc(hidden)]
     pub fn abort_teardown(&self) {
         self.0.send_modify(|requests| requests.abort_teardown = true);
     }

@@ -4,6 +4,9 @@
 //! `run --detach -- --ginkgo.dry-run` requests a dry run. Its files go into the cache directory, so that it is never
 //! mistaken for the newest run or used as timing history. Its JUnit file says `DryRun`, which `verify` rejects.
 
+use super::builder::{Run, RunSource};
+use crate::setup::suites::selection::Selection;
+use multibeam_ginkgo::argv::given::take_switch;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
@@ -37,7 +40,6 @@ pub const DRY_RUN_FLAGS: [&str; 2] = ["ginkgo.dry-run", "ginkgo.dryRun"];
 const NO_SPEC_RAN: &str = "it is a dry run: no spec has run";
 
 /// The results directory for dry runs.
-#[must_use]
 pub fn dry_runs_dir(notices: &Notices) -> PathBuf {
     cache::directory(notices).join("dry-runs")
 }
@@ -138,4 +140,26 @@ fn summary_of_target(
         specs: Some(SpecsJson { total, selected, states, ..SpecsJson::default() }),
         ..TargetJson::default()
     }
+}
+
+/// Returns whether the suite's arguments request a dry run. If so, removes that flag, and redirects the results to the
+/// cache directory.
+pub(super) fn take_dry_run_flag(run: &mut Run) -> bool {
+    // Only a local, detached run can be a dry run. Otherwise the flag stays, and is rejected later.
+    let supports_dry_run =
+        run.is_detached && run.location.endpoint.is_none() && run.options.pods.is_none();
+    let (RunSource::FileOrFlags(None, selection), true) = (&mut run.source, supports_dry_run)
+    else {
+        return false;
+    };
+    let is_dry = take_switch(&mut selection.args, &DRY_RUN_FLAGS) == Some(true);
+    if is_dry {
+        run.location.results = Some(dry_runs_dir(&run.notices));
+    }
+    is_dry
+}
+
+/// Whether the suite's arguments still contain the dry-run flag after [`take_dry_run_flag`]. Such a run is rejected.
+pub(super) fn asks_for_dry_run(selection: &Selection) -> bool {
+    take_switch(&mut selection.args.clone(), &DRY_RUN_FLAGS) == Some(true)
 }

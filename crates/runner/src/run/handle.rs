@@ -40,7 +40,6 @@ pub enum Event {
     /// No event follows. The results are written next.
     Ended,
     /// The run was asked to stop, and its suite is cleaning up. Sent every second.
-    #[doc(hidden)]
     Stopping {
         /// The time spent on cleanup so far.
         elapsed: Duration,
@@ -73,8 +72,6 @@ pub(super) struct CallerChannel {
     pub(super) control: Control,
 }
 
-// === impl Event ===
-
 impl Event {
     pub(super) fn update_status(&self, status: &mut RunStatus) {
         match self {
@@ -84,8 +81,6 @@ impl Event {
         }
     }
 }
-
-// === impl Handle ===
 
 impl<T> Handle<T> {
     pub(super) fn new<F>(control: Control, work: impl FnOnce(CallerChannel) -> F) -> Self
@@ -103,13 +98,11 @@ impl<T> Handle<T> {
     }
 
     /// The state of the run after the last event.
-    #[must_use]
     pub fn status(&self) -> &RunStatus {
         &self.status
     }
 
     /// Returns the [`Control`] for stopping or cancelling the run.
-    #[must_use]
     pub fn control(&self) -> Control {
         self.control.clone()
     }
@@ -149,8 +142,6 @@ impl<T> fmt::Debug for Handle<T> {
         f.debug_struct("Handle").field("run", &self.status.run).finish_non_exhaustive()
     }
 }
-
-// === impl CallerChannel ===
 
 impl CallerChannel {
     /// Sends an event, and waits until it is handled, so that later warnings and progress messages appear after it.

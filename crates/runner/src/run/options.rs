@@ -169,7 +169,6 @@ impl Run {
     ///
     /// # Errors
     /// When a path is not UTF-8.
-    #[doc(hidden)]
     pub fn stored_options(&self) -> Result<Map<String, Value>, Error> {
         self.options.entries()
     }

@@ -7,8 +7,8 @@ use futures::future::join_all;
 use multibeam_ginkgo::argv::given::{REPORT_FLAGS, take_flag_values};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_kubernetes::{ClusterAccess, Diagnosis, RunRequirements, Severity};
-use multibeam_model::compat::run_as_ginkgo;
 use multibeam_model::run::{ClusterSpec, RunSpec};
+use multibeam_model::worker_options::run_as_ginkgo;
 use multibeam_worker::agent::host::missing_programs;
 
 use super::adapt::{adapt_to_pods, pin_suite_digests};

@@ -7,11 +7,11 @@ use multibeam_model::run::RunSpec;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_state::RunDirOwner;
 
-use super::compat;
 use super::control::Control;
 use super::options::RunOptions;
 use super::request::RunRequest;
 use super::resolve::ResolvedRun;
+use super::stored;
 use crate::addons::plugins::stage;
 use crate::addons::shards::ShardJob;
 use crate::results::runs::access::{ensure_no_other_host_writes, take_over_run_directory};
@@ -68,7 +68,7 @@ pub(super) async fn prepare_run(
             let stored_request = RunRequest::load(&directory)?;
             let has_stored_options = stored_request.is_some();
             let original =
-                stored_request.unwrap_or_else(|| compat::reconstruct_request(&directory));
+                stored_request.unwrap_or_else(|| stored::reconstruct_request(&directory));
             let source = run.flags.take_kubeconfig_source(
                 &original.flag_digests,
                 !original.new_kubeconfigs.is_empty(),

@@ -5,7 +5,6 @@ use std::io;
 use std::path::PathBuf;
 
 use multibeam_model::Timestamp;
-use multibeam_model::known_failures::KnownFailures;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_results::context::SkipWithReason;
@@ -148,8 +147,8 @@ impl RunRequest {
     }
 }
 
-/// Serializes a run for submission, with its known failures and its request as extra keys. Coordinators of all releases
-/// store the JSON unchanged, so the extra keys can be read back later.
+/// Serializes a run for submission, with its known failures, and its request as an extra key. Coordinators
+/// store the JSON unchanged, so that key can be read back later.
 pub(crate) fn submission_json(
     spec: &RunSpec,
     criteria: &TriageCriteria,
@@ -159,14 +158,11 @@ pub(crate) fn submission_json(
     struct Submission<'a> {
         #[serde(flatten)]
         spec: &'a RunSpec,
-        #[serde(flatten)]
-        known: KnownFailures,
         #[serde(skip_serializing_if = "Option::is_none")]
         request: Option<&'a RunRequest>,
     }
-    let known_failures = criteria.known_failures(spec)?;
-    serde_json::to_vec(&Submission { spec, known: known_failures, request })
-        .or_fail(ErrorKind::Input)
+    let spec = &RunSpec { known_failures: criteria.known_failures(spec)?, ..spec.clone() };
+    serde_json::to_vec(&Submission { spec, request }).or_fail(ErrorKind::Input)
 }
 
 fn options_path(directory: &RunDirectory) -> PathBuf {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_ginkgo::compat::is_multibeam_reason;
+use multibeam_ginkgo::disposition::is_multibeam_reason;
 use multibeam_ginkgo::dryrun::Selection;
 use multibeam_model::run::{DisruptiveSpecs, RunSpec};
 use multibeam_model::spec_id::{NameSource, SpecId, SpecList};

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use multibeam_model::compat::idle_waits;
+use multibeam_model::idle_waits;
 use multibeam_model::run::{DisruptiveSpecs, RunSpec};
 use multibeam_text::join_with_and;
 
@@ -15,7 +15,7 @@ use super::options::RunOptions;
 use super::request::RunRequest;
 use super::rerun::Rerun;
 use super::startup::{RunStartup, expected_targets_record};
-use super::{adapt, compat};
+use super::{adapt, dry_run};
 use crate::addons::coverage::sources::AuditSources;
 use crate::addons::plugins::PluginOptions;
 use crate::addons::plugins::plan::PluginPlan;
@@ -79,7 +79,7 @@ pub(super) async fn resolve(
 ) -> Result<ResolvedRun, Error> {
     let created = now();
     let flags = GivenFlags::from_run(&run);
-    let is_dry_run = compat::take_dry_run_flag(&mut run);
+    let is_dry_run = dry_run::take_dry_run_flag(&mut run);
     run.normalize_options()?;
     run.check_target()?;
     let mut location = run.location.clone();
@@ -221,7 +221,6 @@ impl Run {
     ///
     /// # Errors
     /// When the run file or selection is invalid, or the run has neither.
-    #[doc(hidden)]
     pub async fn preview(
         self,
         path_checks: PathChecks,
@@ -234,7 +233,6 @@ impl Run {
     ///
     /// # Errors
     /// As for [`Self::preview`].
-    #[doc(hidden)]
     pub async fn preview_specs(
         self,
         path_checks: PathChecks,
@@ -482,7 +480,7 @@ async fn load_run_file_and_suites(
     let path_checks =
         PathChecks { suites: checks_suites, kubeconfigs: is_local, results: checks_results_dir };
     let run_file = run.read_run_file(path, selection, purpose, Some(location), path_checks).await;
-    if matches!(run.source, RunSource::FileOrFlags(..)) && !compat::asks_for_dry_run(selection) {
+    if matches!(run.source, RunSource::FileOrFlags(..)) && !dry_run::asks_for_dry_run(selection) {
         // Create the run's directory before anything else that is slow or can fail, so that a failed start is recorded
         // with its targets. If loading failed, get the targets by reading the run file again without checking the paths
         // in it.

@@ -74,7 +74,6 @@ impl Run {
     ///
     /// # Errors
     /// As for [`Self::resolve`], and when the run is stopped.
-    #[doc(hidden)]
     pub async fn resolve_for_start(self, control: &Control) -> Result<ResolvedRun, Error> {
         let mut startup = RunStartup { control: control.clone(), locked_run: None };
         match control.unless_stopped(resolve(self, Some(&mut startup))).await {
@@ -94,7 +93,6 @@ impl Run {
 
 impl ResolvedRun {
     /// Where the run is, with its results directory.
-    #[must_use]
     pub fn location(&self) -> &Location {
         &self.location
     }

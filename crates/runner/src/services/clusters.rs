@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_proto::workers::CountRequest;
 use multibeam_proto::workers::workers_client::WorkersClient;
-use tonic::Code;
 
 use super::{connect, site};
 use crate::support::error::Error;
@@ -22,11 +21,7 @@ pub async fn count_workers(
     notices: &Notices,
 ) -> Result<BTreeMap<String, u32>, Error> {
     let coordinators = connect::coordinators(endpoint, tls, notices).await?;
-    match WorkersClient::new(coordinators).count(CountRequest {}).await {
-        Ok(counts) => Ok(counts.into_inner().workers),
-        Err(status) if status.code() == Code::Unimplemented => Ok(BTreeMap::new()),
-        Err(status) => Err(status.into()),
-    }
+    Ok(WorkersClient::new(coordinators).count(CountRequest {}).await?.into_inner().workers)
 }
 
 /// The clusters that have workers, if `location` is a site. A worker that is restarting counts too, or a run could go to

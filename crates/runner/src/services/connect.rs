@@ -15,7 +15,6 @@ use multibeam_rt::tls::{Credentials, PemFiles, Security};
 use tonic::{Code, Status};
 
 use super::site;
-pub use crate::compat::services_connect_names::*;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::location::Tls;
 use crate::support::notice::Notices;

@@ -71,8 +71,6 @@ pub(crate) enum StartKind {
     },
 }
 
-// === impl EmbeddedServices ===
-
 impl EmbeddedServices {
     /// Starts the services and the run. `history` has the spec durations of earlier runs. A stop request through
     /// `control` aborts any wait during startup.

@@ -91,8 +91,6 @@ enum WorkerConnectError {
     ReplacementDeferred(String),
 }
 
-// === impl WorkerPods ===
-
 impl WorkerPods {
     /// Starts the workers of a run, or adopts the pods that an earlier process left, and connects to them. On failure,
     /// all created resources are deleted.
@@ -314,8 +312,6 @@ fn worker_arguments(cluster: &ClusterSpec, settings: &PodSpec) -> Vec<String> {
         format!("--patience={}", settings.patience.as_secs()),
     ]
 }
-
-// === impl PodWorker ===
 
 impl PodWorker {
     /// Waits until the pod is running, and starts the worker binary in it. Returns the name of its node.

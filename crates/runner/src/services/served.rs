@@ -11,7 +11,6 @@ use multibeam_rt::endpoints::Endpoints;
 use tonic::Status;
 
 use super::connect;
-pub use crate::compat::services_served_names::*;
 use crate::run::request::RunRequest;
 use crate::support::error::Error;
 use crate::support::location::Tls;
@@ -31,13 +30,9 @@ pub struct RunClient {
 }
 
 /// The user name that is recorded when this process cancels a run.
-#[doc(hidden)]
-#[must_use]
 pub fn user_name() -> String {
     std::env::var("USER").unwrap_or_else(|_| "somebody".to_owned())
 }
-
-// === impl RunClient ===
 
 impl RunClient {
     /// Creates clients on `endpoints`, whose servers must offer both the coordinator and the results API.

@@ -7,7 +7,6 @@ use multibeam_rt::tasks::Spawner;
 use multibeam_rt::tls::{Incoming, Security};
 use tokio::net::TcpListener;
 
-pub use crate::compat::services_server_names::*;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// The host name, for display.

@@ -20,7 +20,6 @@ use crate::support::location::Tls;
 pub const ENDPOINT_FILE: &str = "endpoint.yaml";
 
 /// The manifest of the namespace. It is in no kustomization, because `kubectl delete -k` would delete the ledger with it.
-#[doc(hidden)]
 pub const NAMESPACE_FILE: &str = "namespace.yaml";
 
 /// The subdirectory with the certificates.
@@ -34,11 +33,9 @@ pub const COORDINATOR_HOST: &str = "coordinator";
 
 /// The name in the coordinator's and aggregator's certificates. It differs from the default of `multibeam pki issue`,
 /// so that a certificate that the user issued for another host is not reused here.
-#[doc(hidden)]
 pub const SERVER_CERT_NAME: &str = "kubernetes";
 
 /// The label with a worker's cluster.
-#[doc(hidden)]
 pub const CLUSTER_LABEL: &str = "multibeam.dev/cluster";
 
 /// A service in `deploy/kubernetes`.
@@ -69,16 +66,12 @@ struct EndpointFile {
 }
 
 /// The site directory that `--endpoint` names; `None` if it names URLs.
-#[doc(hidden)]
-#[must_use]
 pub fn directory_from_endpoint(urls: &[String]) -> Option<&Path> {
     let [endpoint] = urls else { return None };
     Some(Path::new(endpoint)).filter(|path| !endpoint.contains("://") && path.is_dir())
 }
 
 /// The commands that start or update the services of a site.
-#[doc(hidden)]
-#[must_use]
 pub fn apply_commands(site_dir: &Path) -> [String; 2] {
     [("kubectl apply -f", &*site_dir.join(NAMESPACE_FILE)), ("kubectl apply -k", site_dir)].map(
         |(command, path)| multibeam_text::shell::flag_with_value(command, &path.to_string_lossy()),
@@ -101,7 +94,6 @@ pub(super) async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, E
 ///
 /// # Errors
 /// When the site or its certificates cannot be read, or it has no aggregator pods.
-#[doc(hidden)]
 pub async fn aggregators(site_dir: &Path, tls: &Tls, caller: Role) -> Result<Endpoints, Error> {
     let ServicePods { each, credentials, .. } = open(site_dir, tls, AGGREGATOR, caller).await?;
     let dialers =

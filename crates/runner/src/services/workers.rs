@@ -36,8 +36,6 @@ pub(crate) enum Workers {
     InPods(WorkerPods),
 }
 
-// === impl Workers ===
-
 impl Workers {
     /// Interrupts all specs, so that they clean up, and waits until the workers have ended. A resumed run
     /// runs these specs again.

@@ -25,7 +25,6 @@ use multibeam_worker::agent::{host, user_node_flags};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-pub use crate::compat::setup_doctor_names::*;
 use crate::setup::run_file::clusters::strip_cluster_prefix;
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::setup::suites::pulls;
@@ -93,8 +92,6 @@ struct ClusterPodChecks {
     images: Vec<String>,
     probe: Option<ProbeSettings>,
 }
-
-// === impl ClusterDiagnoses ===
 
 impl ClusterDiagnoses {
     /// Diagnoses clusters without changing them. With a run file, `clusters` must be its clusters, in order. `release`
@@ -241,13 +238,11 @@ impl ClusterDiagnoses {
     }
 
     /// The reachable clusters.
-    #[must_use]
     pub fn reachable_clusters(&self) -> Vec<&Cluster> {
         self.diagnosed.iter().filter_map(|(cluster, _)| cluster.as_ref()).collect()
     }
 
     /// Returns the findings for each cluster.
-    #[must_use]
     pub fn into_reports(self) -> Vec<ClusterCheckReport> {
         self.diagnosed.into_iter().map(|(_, report)| report).collect()
     }

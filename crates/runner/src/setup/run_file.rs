@@ -8,6 +8,5 @@ pub(crate) mod kubeconfigs;
 pub mod load;
 pub mod origin;
 mod paths;
-#[doc(hidden)]
 pub mod single_target;
 pub(crate) mod spec;

@@ -6,7 +6,6 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::Timestamp;
 
 /// The current time, from the clock that timestamps events.
-#[must_use]
 pub fn now() -> Timestamp {
     Timestamp(multibeam_rt::clock::wall_ns())
 }

@@ -17,8 +17,6 @@ use multibeam_text::sanitize_line;
 use multibeam_webhook::WebhookError;
 use tonic::{Code, Status};
 
-pub use crate::compat::support_error_names::*;
-
 /// An error for the user. It is displayed as one line with its causes, and [`Error::hints`] say what to do.
 /// [`source`](StdError::source) returns the underlying error, for callers that need its type.
 #[derive(Debug)]
@@ -68,13 +66,10 @@ pub trait OrFail<T> {
 
 /// Like [`OrFail`], but keeps the original error as the source. `OrFail` cannot do that, because it also accepts error
 /// types that are not `'static`.
-#[doc(hidden)]
 pub trait OrFailWithSource<T> {
     /// Turns an error into an [`Error`] of this kind.
     fn or_fail(self, kind: ErrorKind) -> Result<T, Error>;
 }
-
-// === impl Error ===
 
 impl Error {
     /// An error of this kind.
@@ -104,14 +99,12 @@ impl Error {
     }
 
     /// An error with the text of a borrowed error and of its causes. It has no source.
-    #[must_use]
     pub fn from_error_text(kind: ErrorKind, error: &dyn StdError) -> Self {
         let message = format_error_chain(error);
         Self::new(kind, message.strip_suffix('\n').unwrap_or(&message))
     }
 
     /// An error that has the text of `source` and of its causes, and keeps `source`.
-    #[doc(hidden)]
     pub fn from_source(kind: ErrorKind, source: impl StdError + Send + Sync + 'static) -> Self {
         let mut error = Self::from_error_text(kind, &source);
         error.0.source = Some(AssertUnwindSafe(Box::new(source)));
@@ -119,7 +112,6 @@ impl Error {
     }
 
     /// Keeps `source`, and adds its text to the message after a colon.
-    #[doc(hidden)]
     #[must_use]
     pub fn caused_by(mut self, source: impl StdError + Send + Sync + 'static) -> Self {
         self.0.message += &format!(": {source}");
@@ -149,44 +141,37 @@ impl Error {
     }
 
     /// Whether the error is due to invalid input, the environment, or an interruption.
-    #[must_use]
     pub fn kind(&self) -> ErrorKind {
         self.0.kind
     }
 
     /// What went wrong, with its causes.
-    #[must_use]
     pub fn message(&self) -> &str {
         &self.0.message
     }
 
     /// Where the error happened.
-    #[must_use]
     pub fn context(&self) -> Option<&str> {
         self.0.context.as_deref()
     }
 
     /// Advice for the user, the most specific first.
-    #[must_use]
     pub fn hints(&self) -> &[String] {
         &self.0.hints
     }
 
     /// The findings about the user's input, if they caused this error. The message includes them without colors.
-    #[must_use]
     pub fn findings(&self) -> Option<&Findings> {
         self.0.findings.as_ref()
     }
 
     /// The errors that happened after this one.
-    #[must_use]
     pub fn later_errors(&self) -> &[Self] {
         &self.0.later_errors
     }
 
     /// Whether the error was already sent as a [`Notice::Failure`](crate::Notice::Failure), and need not be shown
     /// again.
-    #[must_use]
     pub fn is_announced(&self) -> bool {
         self.0.is_announced
     }
@@ -294,17 +279,13 @@ impl From<StoreError> for Error {
     }
 }
 
-// === impl ErrorKind ===
-
 impl ErrorKind {
     /// [`Self::Input`] if `is_input`, or else [`Self::Environment`].
-    #[must_use]
     pub fn input_if(is_input: bool) -> Self {
         if is_input { Self::Input } else { Self::Environment }
     }
 
     /// Classifies a failure to create a directory. If a file is in the way, the user gave the wrong path.
-    #[must_use]
     pub fn from_create_dir_error(error: &io::Error) -> Self {
         use io::ErrorKind::{AlreadyExists, NotADirectory};
         Self::input_if(matches!(error.kind(), NotADirectory | AlreadyExists))
@@ -312,7 +293,6 @@ impl ErrorKind {
 
     /// Classifies an error from a service. `PermissionDenied` counts as an input error, because it means that the user
     /// passed a certificate for the wrong role.
-    #[must_use]
     pub fn from_grpc_code(code: Code) -> Self {
         use Code::{
             AlreadyExists, FailedPrecondition, InvalidArgument, NotFound, PermissionDenied,
@@ -324,12 +304,9 @@ impl ErrorKind {
     }
 }
 
-// === impl Findings ===
-
 impl Findings {
     /// Renders all findings as lines of text. Control characters in the findings are escaped, so the only terminal
     /// codes in the output come from `styles`.
-    #[must_use]
     pub fn render(&self, styles: &Styles) -> String {
         let unplaced = self.unplaced.iter().map(|(severity, text)| {
             // The text may contain output of a suite.

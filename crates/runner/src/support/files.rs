@@ -10,15 +10,10 @@ use multibeam_conformance::text::decode;
 use multibeam_files::{AtomicFile, read_at_most, read_head};
 use multibeam_results::ExportError;
 
-pub use crate::compat::support_files_names::*;
 use crate::support::error::{Error, ErrorKind, format_error_chain};
 
 /// The size limit in bytes for a hand-written file, such as a list of images.
 pub const MAX_TEXT: usize = 4 << 20;
-
-/// The former name of [`MAX_TEXT`].
-#[deprecated(note = "use `MAX_TEXT`")]
-pub const MOST_TEXT: usize = MAX_TEXT;
 
 /// How many symlinks are followed, as in Linux.
 const MAX_LINKS: usize = 40;
@@ -224,7 +219,6 @@ pub fn write_error(path: &Path, source: io::Error) -> Error {
 }
 
 /// Creates a temporary directory that only this user can read.
-#[doc(hidden)]
 pub fn private_temp_dir(parent: &Path) -> Result<tempfile::TempDir, Error> {
     let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
     let created = tempfile::Builder::new().permissions(private).tempdir_in(parent);

@@ -30,7 +30,6 @@ pub struct Tls {
 
 impl Location {
     /// The results directory.
-    #[must_use]
     pub fn results_dir(&self) -> &Path {
         self.results.as_deref().unwrap_or(Path::new(DEFAULT_RESULTS_DIR))
     }

@@ -44,8 +44,6 @@ pub enum Notice<'a> {
 #[derive(Clone)]
 pub struct Notices(Arc<dyn Fn(Notice<'_>) + Send + Sync>);
 
-// === impl Notices ===
-
 impl Notices {
     /// Calls `callback` with each notice, immediately and on the thread that does the work.
     pub fn new(callback: impl Fn(Notice<'_>) + Send + Sync + 'static) -> Self {
@@ -78,7 +76,6 @@ impl Notices {
     }
 
     /// Sends a [`Notice::Failure`], unless the error was already announced, and returns the error.
-    #[must_use]
     pub fn announce_error(&self, error: Error) -> Error {
         if !error.is_announced() {
             self.send(Notice::Failure(&error));

@@ -112,8 +112,6 @@ impl Run {
         (!is_busy || may_queue()).then_some(group.id)
     }
 
-    // === groups that run alone ===
-
     /// The groups of a target that wait for an attempt that has to run alone.
     pub(crate) fn groups_to_run_alone(&self, target: TargetId) -> Vec<GroupId> {
         let state = &self.targets[&target];

@@ -51,8 +51,6 @@ struct Weights<'a> {
     heavy_on_time: f64,
 }
 
-// === impl ClusterUsage ===
-
 impl ClusterUsage<'_> {
     /// Whether a process may get another group. Assigning to an idle process increases the busy count.
     pub(crate) fn admits_process(&self, process: &Process) -> bool {

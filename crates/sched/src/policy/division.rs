@@ -141,8 +141,6 @@ fn earliest_end(clusters: &[ClusterLoad], pool: &[Duration]) -> Duration {
     fixed.max().unwrap_or_default().max(pool.first().copied().unwrap_or_default())
 }
 
-// === impl Division ===
-
 impl Division {
     /// The groups of the first cluster.
     fn first_cluster_share(&self, sets: &[TwinSet]) -> BTreeSet<GroupId> {

@@ -68,12 +68,8 @@ pub(crate) struct AdaptiveLimit {
     run_times: PaceHistogram,
 }
 
-// === impl ConcurrencyBounds ===
-
 impl ConcurrencyBounds {
     /// The bounds for a cluster with this free capacity, or cautious ones if it is unknown.
-    #[must_use]
-    #[doc(hidden)]
     pub fn for_cluster(capacity: Option<Capacity>) -> Self {
         let host = Self::for_host(capacity);
         let Some(Capacity { pods, .. }) = capacity else { return host };
@@ -83,8 +79,6 @@ impl ConcurrencyBounds {
 
     /// The combined bounds for all clusters on a host, given the free capacity of any one of them. Pod capacity is
     /// ignored, because the clusters share only CPUs and memory.
-    #[doc(hidden)]
-    #[must_use]
     pub fn for_host(capacity: Option<Capacity>) -> Self {
         let Some(Capacity { millicores, memory, .. }) = capacity else {
             return Self {
@@ -139,8 +133,6 @@ pub(crate) fn weight_for_unknown_load(
     f64::from(limit) / f64::from((limit + extra).min(max_specs).max(limit))
 }
 
-// === impl LoadLevel ===
-
 impl LoadLevel {
     /// Classifies a cluster by the worst of its workers' load samples. Overload starts at `tolerance` times the
     /// thresholds.
@@ -177,8 +169,6 @@ impl LoadLevel {
         Self::Overloaded { symptom: "a spec has timed out".to_owned(), floor: DEFAULT_CONCURRENCY }
     }
 }
-
-// === impl AdaptiveLimit ===
 
 impl AdaptiveLimit {
     /// The current limit, within these bounds.

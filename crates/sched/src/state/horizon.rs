@@ -25,8 +25,6 @@ pub(crate) struct Horizon {
     pub(crate) processes: usize,
 }
 
-// === impl Horizon ===
-
 impl Horizon {
     /// The longest group that a process with this load can take, so that its session still finishes by `end`.
     pub(crate) fn max_group_duration(&self, session: SessionId, load: Duration) -> Duration {

@@ -36,8 +36,6 @@ pub(crate) struct SessionPace {
     serial: PaceHistogram,
 }
 
-// === impl PaceHistogram ===
-
 impl PaceHistogram {
     /// Counts the actual and expected time of a finished group.
     pub(crate) fn add_group(&mut self, actual: Duration, expected: Duration) {
@@ -75,8 +73,6 @@ impl PaceHistogram {
     }
 }
 
-// === impl Sums ===
-
 impl Sums {
     /// The class of the ratio of actual to expected time. Class boundaries are powers of two.
     fn class(self) -> u32 {
@@ -86,8 +82,6 @@ impl Sums {
         thousandths.max(1).ilog2()
     }
 }
-
-// === impl HistogramsByDuration ===
 
 impl HistogramsByDuration {
     /// Counts the actual and expected time of a finished group.
@@ -120,12 +114,8 @@ fn duration_class(expected: Duration) -> u32 {
     expected.as_millis().max(1).ilog2()
 }
 
-// === impl DurationRatios ===
-
 impl DurationRatios {
     /// Scales an expected duration by the pace of its class.
-    #[must_use]
-    #[doc(hidden)]
     pub fn scale(&self, expected: Duration) -> Duration {
         expected.mul_f64(self.0.get(&duration_class(expected)).copied().unwrap_or(1.0))
     }
@@ -137,8 +127,6 @@ impl DurationRatios {
         if paced < expected.mul_f64(MAX_SIGNIFICANT_PACE) { paced } else { paced.max(expected) }
     }
 }
-
-// === impl SessionPace ===
 
 impl SessionPace {
     /// Counts the actual and expected time of a finished group.

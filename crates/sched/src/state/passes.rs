@@ -33,8 +33,6 @@ pub(crate) struct PassSchedule {
     pub(crate) has_waiting_process: bool,
 }
 
-// === impl PassSchedule ===
-
 impl PassSchedule {
     /// Whether one more routine event may be handled without a full pass.
     pub(crate) fn may_defer(&self, now: Moment) -> bool {

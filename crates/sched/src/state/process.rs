@@ -139,8 +139,6 @@ pub(crate) enum StopReason {
     Recalled,
 }
 
-// === impl Process: transitions ===
-
 impl Process {
     /// A process that is ordered to start.
     pub(crate) fn new(id: ProcessId, worker: WorkerId, started_at: Moment) -> Self {

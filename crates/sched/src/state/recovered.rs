@@ -86,7 +86,6 @@ pub struct RecoveredGroup {
 
 impl RecoveredRun {
     /// Reads the record of a resumed run, in which no process is running.
-    #[must_use]
     pub fn from_record(record: &RunRecord) -> Self {
         let last = record.sessions.keys().next_back();
         Self {
@@ -111,7 +110,6 @@ impl RecoveredRun {
     /// Reads the record of a run that has lost its coordinator: processes that still run are adopted, and workers that
     /// do not reconnect within `reconnect_timeout` are given up. The record must have been read after the new
     /// coordinator became active.
-    #[must_use]
     pub fn take_over(record: &RunRecord, reconnect_timeout: Duration) -> Self {
         let sessions = record.sessions.iter();
         let past_before_suite: BTreeSet<SessionId> = record

@@ -97,8 +97,6 @@ impl Run {
         }
     }
 
-    // === look-up ===
-
     pub(crate) fn target(&self, id: TargetId) -> Option<&Target> {
         self.targets.get(&id)
     }
@@ -216,8 +214,6 @@ impl Run {
                 .values()
                 .any(|session| self.target(session.target).is_some_and(lacks_plan))
     }
-
-    // === outputs ===
 
     pub(crate) fn emit(&mut self, event: EventKind) {
         self.outputs.push(Output::Event(event));

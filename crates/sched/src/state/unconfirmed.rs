@@ -17,8 +17,6 @@ use multibeam_model::{AttemptId, TargetId};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnconfirmedAttempts(BTreeSet<AttemptId>);
 
-// === impl UnconfirmedAttempts ===
-
 impl UnconfirmedAttempts {
     pub(crate) fn insert(&mut self, attempt: AttemptId) {
         self.0.insert(attempt);

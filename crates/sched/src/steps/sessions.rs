@@ -40,8 +40,6 @@ impl Run {
         }
     }
 
-    // === the serial part ===
-
     /// Starts the serial phase of a session in which only process 1 is left, once that process can get no further
     /// parallel group. If the process is stopping or skipping, it gets no serial groups, which lets it exit.
     fn enter_serial_phase(&mut self, id: SessionId) {
@@ -138,8 +136,6 @@ impl Run {
             self.start_attempt(id, attempt);
         }
     }
-
-    // === the end ===
 
     /// Handles a session without processes: starts a new process 1 for the remaining work, or closes the session.
     fn restart_or_close(&mut self, id: SessionId) {

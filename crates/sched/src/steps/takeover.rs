@@ -27,8 +27,6 @@ use crate::state::run::{FailoverState, Run};
 use crate::state::session::{BeforeSuiteState, ProcessNumberState, Session};
 use crate::state::target::{HaltMode, Target};
 
-// === restoring from the ledger ===
-
 impl Run {
     /// Restores the earlier coordinator's open sessions.
     pub(super) fn take_over(&mut self, takeover: Takeover) {
@@ -173,8 +171,6 @@ impl Run {
         }
     }
 }
-
-// === adopting the workers' processes ===
 
 impl Run {
     /// Takes over the processes in a worker's inventory.

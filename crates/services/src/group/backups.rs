@@ -33,7 +33,6 @@ const RESTART_TIMEOUT: Duration = Duration::from_secs(300);
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// A backup that was written.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct SavedBackup {
     /// How many runs it has.
@@ -49,7 +48,6 @@ impl AggregatorGroup {
     ///
     /// # Errors
     /// When the group has no leader.
-    #[doc(hidden)]
     pub async fn describe(&self) -> Result<Description, Error> {
         self.call_leader(describe).await
     }
@@ -58,7 +56,6 @@ impl AggregatorGroup {
     ///
     /// # Errors
     /// When no member delivers a whole backup, or the file cannot be written.
-    #[doc(hidden)]
     pub async fn back_up(&self, file: &mut File, notices: &Notices) -> Result<SavedBackup, Error> {
         let save = |server, stale| async move {
             BackupsClient::new(server).save(SaveRequest { stale }).await.map_err(explain)
@@ -93,7 +90,6 @@ impl AggregatorGroup {
     ///
     /// # Errors
     /// When a member refuses or fails, or the file is no complete backup.
-    #[doc(hidden)]
     pub async fn restore(&self, file: &mut File, notices: &Notices) -> Result<Description, Error> {
         // Members that have just started need a moment to elect a leader.
         let all = self.describe().await?.members;

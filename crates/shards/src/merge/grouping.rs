@@ -29,7 +29,6 @@ pub struct MergedTarget<'a> {
 }
 
 /// Groups results into targets by their names and labels. `invocations` has one entry for each job.
-#[must_use]
 pub fn group_into_targets<'a>(
     jobs: &'a [Job],
     invocations: &[Invocation],

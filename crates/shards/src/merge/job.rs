@@ -136,8 +136,6 @@ impl Job {
 
 impl<'a> Part<'a> {
     /// The summary of the part's target, if it has one.
-    #[must_use]
-    #[doc(hidden)]
     pub fn target_summary(&self) -> Option<&'a TargetJson> {
         self.summary.as_ref().ok().map(|(_, target)| *target)
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_ginkgo::compat;
+use multibeam_ginkgo::disposition;
 use multibeam_ginkgo::report::{GoTime, SpecSummary, SuiteHeader, SyntheticOutcome};
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_model::outcome::Verdict;
@@ -50,7 +50,6 @@ struct ValidPart<'a> {
 }
 
 /// Joins the reports of a target. `reports` has each part's report, or why it cannot be read.
-#[must_use]
 pub fn join_reports(target: &MergedTarget<'_>, reports: &[Result<Report, String>]) -> JoinedReport {
     let (mut problems, mut causes) = (target.problems.clone(), Vec::new());
     let (mut valid_parts, mut plugin_part, mut verdict) = (Vec::new(), None, Verdict::Passed);
@@ -228,7 +227,7 @@ fn not_run_substitute(
 ) -> Option<SyntheticOutcome> {
     let (shard, remaining) = owner.filter(|_| spec.state != SpecState::Pending)?;
     *remaining = remaining.checked_sub(1)?;
-    Some(skipped_substitute(compat::not_run_message(&format!(
+    Some(skipped_substitute(disposition::not_run_message(&format!(
         "there are no results of shard {shard}"
     ))))
 }

@@ -10,10 +10,10 @@ use multibeam_results::summary::Interruption;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::{count, join_with_and};
 
-use super::compat::rewrite_note;
 use super::grouping::MergedTarget;
 use super::job::Part;
 use super::join::JoinedReport;
+use super::stored::rewrite_note;
 
 /// A merged run, to which the targets are added one by one.
 #[derive(Clone, Debug)]
@@ -41,7 +41,6 @@ struct PartRenamer {
 
 impl MergedSummary {
     /// Starts the summary of the merged run `id`; `None` if `targets` have no parts.
-    #[must_use]
     pub fn new(id: &str, targets: &[MergedTarget<'_>]) -> Option<Self> {
         let parts = || targets.iter().flat_map(|target| &target.parts);
         let runs = || parts().filter_map(|part| Some(part.summary.as_ref().ok()?.0));
@@ -146,7 +145,6 @@ impl MergedSummary {
 
     /// Marks the run as incomplete unless it has `expected` targets, and returns the problem. Without this check, a
     /// target would go unnoticed if none of its jobs left any results.
-    #[doc(hidden)]
     pub fn check_target_count(&mut self, expected: usize) -> Option<String> {
         let names = Vec::from_iter(self.run.targets.iter().map(|target| &target.name));
         (names.len() != expected).then_some(())?;
@@ -161,7 +159,6 @@ impl MergedSummary {
 
     /// Records which jobs contributed to each target. If an expected target has no job, marks the run incomplete and
     /// returns the problem.
-    #[doc(hidden)]
     pub fn check_expected_targets(
         &mut self,
         record: &mut ExpectedResults,

@@ -12,7 +12,7 @@ use proptest::prelude::*;
 use serde_json::{Value, from_value, json};
 
 use crate::division::Division;
-use crate::merge::{Job, MergedSummary, Report, join_reports, sort};
+use crate::merge::{Invocation, Job, MergedSummary, Report, group_into_targets, join_reports};
 use crate::record::{DivisionRecord, ShardRecord};
 use crate::shard::{SHARD_LABEL, Shard};
 use crate::tests::suite::{catalog, duration, groups};
@@ -99,7 +99,7 @@ fn shards(full_catalog: &Catalog, count: u32, failing: &[u32]) -> Vec<JobOutput>
 /// The merged run, and the specs in the report of its last target.
 fn merge(outputs: &[JobOutput]) -> (RunJson, States) {
     let jobs = Vec::from_iter(outputs.iter().map(|output| output.job.clone()));
-    let targets = sort(&jobs);
+    let targets = group_into_targets(&jobs, &vec![Invocation::default(); jobs.len()]);
     let (mut summary, mut states) = (MergedSummary::new("merged", &targets).unwrap(), Vec::new());
     for target in &targets {
         let reports =

@@ -2,7 +2,7 @@
 
 use std::io::Write as _;
 
-use multibeam_images::internal::download_small_file;
+use multibeam_images::download_small_file;
 use multibeam_images::{ImageError, SuiteSource, upstream_release};
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::files::{MAX_TEXT, write_error};

@@ -10,9 +10,7 @@ use serde_json::Value;
 
 use super::e2e::{DRY_RUN, E2eSettings, FOCUS, PARALLEL, SKIP, parse_conformance_image};
 use super::flags::{Flags, Syntax, invalid_value, unsupported};
-use crate::request::{
-    Action, CurrentRunScope, ImagesTask, Request, Tool, Translation, WaitOptions,
-};
+use crate::request::{Action, CurrentRunScope, ImagesTask, Request, Tool, WaitOptions};
 
 const HELP: &str = "\
 Hydrophone's commands, run by Multibeam. See docs/switching.md.
@@ -79,15 +77,6 @@ pub fn hydrophone(
     home: &str,
     read: impl Fn(&Path) -> Result<String, Error>,
 ) -> Result<Request, Error> {
-    translate_hydrophone(args, home, read).map(|translated| translated.request)
-}
-
-/// Like [`hydrophone`], but also returns how long `--cleanup` waits for deletions.
-pub(crate) fn translate_hydrophone(
-    args: &[String],
-    home: &str,
-    read: impl Fn(&Path) -> Result<String, Error>,
-) -> Result<Translation, Error> {
     let mut flags = Flags::parse(args, &SYNTAX)?;
     if let Some(word) = flags.positional.first() {
         return Err(Error::input(format!("expected only flags, got {word:?}")));
@@ -107,12 +96,7 @@ pub(crate) fn translate_hydrophone(
     };
     let action = parse_action(&mut flags, &scope)?;
     flags.take_without_effect(&NO_EFFECT_FLAGS);
-    let deletion_wait =
-        Some(WaitOptions { limit: DELETION_TIMEOUT, is_silent: false, output_dir: None });
-    Ok(Translation {
-        request: Request { action, place: scope, notes: flags.finish()? },
-        deletion_wait,
-    })
+    Ok(Request { action, place: scope, notes: flags.finish()? })
 }
 
 fn parse_action(flags: &mut Flags, scope: &CurrentRunScope) -> Result<Action, Error> {
@@ -136,7 +120,9 @@ fn parse_action(flags: &mut Flags, scope: &CurrentRunScope) -> Result<Action, Er
     } else if is_version {
         Action::Version { short: false }
     } else if cleanup {
-        Action::Delete { all: false, dry_run: false }
+        let wait =
+            Some(WaitOptions { limit: DELETION_TIMEOUT, is_silent: false, output_dir: None });
+        Action::Delete { all: false, dry_run: false, wait }
     } else if list_images {
         let unsupported_image =
             || unsupported("--list-images of such an image", "use `multibeam images list --suite`");

@@ -12,7 +12,7 @@ use super::sonobuoy_run::{
     RUN_WAIT_MINUTES, WAIT_WITHOUT_VALUE, take_release, take_wait_options, translate_run,
 };
 use crate::request::{
-    Action, CurrentRunScope, ImagesTask, Request, ResultsMode, ResultsQuery, Tool, Translation,
+    Action, CurrentRunScope, ImagesTask, Request, ResultsMode, ResultsQuery, Tool,
 };
 
 const HELP: &str = "\
@@ -119,7 +119,8 @@ const UNSUPPORTED_COMMANDS: [(&str, &str); 7] = [
     ("query", "`multibeam doctor --snapshot DIR` takes a snapshot"),
 ];
 
-/// Translates the arguments of `sonobuoy`. `failed_specs` returns the names of the failed specs in an archive.
+/// Translates the arguments of `sonobuoy`. `failed_specs` returns the names of the failed specs in an archive, and
+/// `read` loads a file for `--configmap`.
 ///
 /// # Errors
 /// When the arguments are invalid or unsupported.
@@ -127,20 +128,8 @@ pub fn sonobuoy(
     args: &[String],
     working_dir: &Path,
     failed_specs: impl Fn(&Path) -> Result<Vec<String>, Error>,
-) -> Result<Request, Error> {
-    let reject_read =
-        |_: &Path| Err(unsupported("--configmap here", "the `multibeam` program does"));
-    translate_sonobuoy(args, working_dir, failed_specs, reject_read)
-        .map(|translated| translated.request)
-}
-
-/// Like [`sonobuoy`], but also returns the wait options of `delete`. `read` loads a file for `--configmap`.
-pub(crate) fn translate_sonobuoy(
-    args: &[String],
-    working_dir: &Path,
-    failed_specs: impl Fn(&Path) -> Result<Vec<String>, Error>,
     read: impl Fn(&Path) -> Result<String, Error>,
-) -> Result<Translation, Error> {
+) -> Result<Request, Error> {
     let mut flags = Flags::parse(args, &SYNTAX)?;
     let scope = take_scope(&mut flags);
     let positional = std::mem::take(&mut flags.positional);
@@ -149,7 +138,6 @@ pub(crate) fn translate_sonobuoy(
         flags.take_bool("help")? || positional.first() == Some(&"help") || args.is_empty();
     let positional = positional.strip_prefix(&["help"]).unwrap_or(&positional);
     flags.take_without_effect(&LOG_FLAGS);
-    let mut deletion_wait = None;
     let action = match positional {
         // There is no command. An unknown flag may have consumed it as its value, so let `finish` report such a flag
         // first.
@@ -162,9 +150,10 @@ pub(crate) fn translate_sonobuoy(
         ["run"] => translate_run(&mut flags, &scope, working_dir, failed_specs),
         ["gen", "plugin"] => gen_plugin::definition(&mut flags, read).map(Action::Print),
         ["delete"] => {
-            deletion_wait = take_wait_options(&mut flags, DELETE_WAIT_MINUTES)?;
+            let wait = take_wait_options(&mut flags, DELETE_WAIT_MINUTES)?;
             flags.take_without_effect(&["rbac"]);
             Ok(Action::Delete {
+                wait,
                 all: flags.take_bool("all")?,
                 dry_run: flags.take_bool("dry-run")?,
             })
@@ -179,7 +168,7 @@ pub(crate) fn translate_sonobuoy(
         Err(_) if wants_help => (Action::Print(HELP.to_owned()), Vec::new()),
         action => (action?, flags.finish()?),
     };
-    Ok(Translation { request: Request { action, place: scope, notes }, deletion_wait })
+    Ok(Request { action, place: scope, notes })
 }
 
 /// Takes the flags that identify the run that a command refers to: kubeconfig, context, and namespace.

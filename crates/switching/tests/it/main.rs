@@ -14,7 +14,9 @@ fn request(line: &str) -> Result<Request, String> {
     let args = shlex::split(line).unwrap();
     let failed = |_: &Path| Ok(vec!["[sig-a] x".to_owned(), "y".to_owned()]);
     let request = match args[0].as_str() {
-        "sonobuoy" => translate::sonobuoy(&args[1..], Path::new("/here"), failed),
+        "sonobuoy" => {
+            translate::sonobuoy(&args[1..], Path::new("/here"), failed, |_| Ok(String::new()))
+        }
         _ => translate::hydrophone(&args[1..], "/home/me", |_| Ok(CONFIG.to_owned())),
     };
     request.map_err(|error| error.message().to_owned())

@@ -8,7 +8,6 @@ use multibeam_pages::short_duration;
 use multibeam_text::{pad, sanitize_line, width as width_of};
 
 use super::phrases::omitted_count_line;
-pub use crate::compat::layout_running_names::*;
 use crate::narrator::cluster_name;
 use crate::shorten::shorten_keeping_distinct;
 use crate::style::{Line, Role};

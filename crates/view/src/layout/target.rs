@@ -12,7 +12,6 @@ use multibeam_results::summary::{RunState, Summary};
 use multibeam_text::{pad, sanitize_line, width as width_of};
 
 use super::phrases::{omitted_count_line, unresponsive_workers};
-pub use crate::compat::{state, time};
 use crate::eta;
 use crate::narrator::{cluster_name, verdict_role};
 use crate::shorten::shorten_keeping_distinct;
@@ -230,8 +229,6 @@ fn allocate_column(remaining: &mut usize, width: usize) -> usize {
 }
 
 /// A target's duration, or its remaining time if it is still running.
-#[doc(hidden)]
-#[must_use]
 pub fn time_text(summary: &Summary<'_>, index: usize, now: Timestamp, verbose: bool) -> String {
     let target = &summary.status.targets[index];
     match target.ended.and(summary.targets[index].elapsed).map(short_duration) {
@@ -257,8 +254,6 @@ fn sessions(status: &RunStatus, target: usize) -> impl Iterator<Item = &SessionS
 }
 
 /// The state of a target, from the phases of its clusters.
-#[doc(hidden)]
-#[must_use]
 pub fn state_label(summary: &Summary<'_>, index: usize) -> (Role, String) {
     let (status, target) = (&*summary.status, &summary.status.targets[index]);
     if let Some(verdict) = target.verdict {

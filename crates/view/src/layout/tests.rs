@@ -6,6 +6,24 @@ use multibeam_text::width as width_of;
 use super::super::fixture::{ScriptedRun, at, busy_run};
 use super::*;
 
+fn live(status: &RunStatus) -> multibeam_results::summary::Summary<'_> {
+    multibeam_results::summary::Summary::from_live_status(std::borrow::Cow::Borrowed(status))
+}
+
+fn render(
+    status: &RunStatus,
+    now: Timestamp,
+    width: usize,
+    height: usize,
+    style: Style,
+) -> Vec<String> {
+    render_live_view(&live(status), now, width, height, style)
+}
+
+fn status_text(status: &RunStatus, now: Timestamp, width: usize, style: Style) -> String {
+    render_full_status(&live(status), now, width, style)
+}
+
 fn render_plain(script: &ScriptedRun, secs: f64, width: usize, height: usize) -> String {
     let lines = render(&script.status(), at(secs), width, height, Style::PLAIN);
     assert!(lines.len() <= height, "{} lines in {height} rows", lines.len());

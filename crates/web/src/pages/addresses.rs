@@ -42,7 +42,6 @@ impl PageUrls {
 
     /// The log of one spec. A long name is truncated, because servers reject long URLs. The truncated name still
     /// matches the spec.
-    #[doc(hidden)]
     pub fn spec_log(&self, run: &str, target: usize, spec: &str) -> String {
         let spec = &spec[..spec.floor_char_boundary(1_000)];
         format!("{}?target={target}&spec={}", self.log(run), encode_url_component(spec))

@@ -35,7 +35,6 @@ pub struct LiveDocument {
 
 impl LiveDocument {
     /// The whole page.
-    #[doc(hidden)]
     pub fn render_page(&self, urls: &PageUrls) -> String {
         let part = |id: &str, content: &Markup| html! { div data-part=(id) { (content) } };
         let introduction = html! {

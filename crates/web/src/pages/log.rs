@@ -9,13 +9,9 @@ use multibeam_text::{count, fit_to_width, without_colours};
 use super::addresses::PageUrls;
 use super::document::{LiveDocument, NAME_WIDTH};
 use super::states;
-pub use crate::compat::pages_log_names::*;
 
 /// How many specs are shown.
 pub const MAX_SPECS: usize = 20;
-/// The earlier name of [`MAX_SPECS`].
-#[deprecated(note = "use `MAX_SPECS`")]
-pub const MOST_SPECS: usize = MAX_SPECS;
 
 /// The output limits per spec: by default, and when the log is filtered by spec name.
 const DEFAULT_OUTPUT_BYTES: usize = 8 << 10;
@@ -74,7 +70,6 @@ impl LogTail {
     }
 
     /// How many specs the log has.
-    #[doc(hidden)]
     pub fn spec_count(&self) -> usize {
         self.spec_count
     }

@@ -9,7 +9,7 @@ use multibeam_pages::{
 use multibeam_results::Conclusion;
 use multibeam_results::layout::{E2E_LOG, JUNIT};
 use multibeam_results::summary::{RunState, Summary};
-use multibeam_text::internal::{capitalize_first, to_sentence};
+use multibeam_text::{capitalize_first, to_sentence};
 use multibeam_text::{count, fit_to_width};
 use multibeam_view::layout::{self, running, target};
 use multibeam_view::narrator::{cluster_name, resumed_suffix};

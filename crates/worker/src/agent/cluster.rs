@@ -55,7 +55,6 @@ const SPACING_VARIABLE: &str = "MULTIBEAM_PROBE_SPACING_MS";
 
 impl ReadinessCheckConfig {
     /// The defaults, unless a test overrides the spacing with `MULTIBEAM_PROBE_SPACING_MS`.
-    #[must_use]
     pub fn from_environment() -> Self {
         let spacing = std::env::var(SPACING_VARIABLE).ok().and_then(|text| text.parse().ok());
         let default = Self::default();

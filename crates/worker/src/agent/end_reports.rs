@@ -17,7 +17,7 @@ use multibeam_proto::reports::{ReadRequest, ReadResponse};
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::Replicas;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::process::extra_groups::is_invariant_marker;
 use crate::blocking;
@@ -101,13 +101,6 @@ impl EndReports {
         .await
         {
             Ok(ledger_reports) => ledger_reports,
-            // Aggregators of earlier releases refuse the call.
-            Err(status)
-                if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) =>
-            {
-                tracing::warn!(%process, %status, "ReportAfterSuite sees only the specs of this worker");
-                Vec::new()
-            }
             Err(status) => {
                 tracing::error!(%process, %status, "cannot read the reports for ReportAfterSuite");
                 return Answer::Gone;

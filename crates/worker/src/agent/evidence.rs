@@ -10,9 +10,7 @@ mod watcher;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use multibeam_evidence::record::{
-    EVIDENCE_DIR, EVIDENCE_FILE, Evidence, EvidenceFile, FailedSpecEvidence, RequirementEvidence,
-};
+use multibeam_evidence::record::{EVIDENCE_DIR, EVIDENCE_FILE, Evidence, FailedSpecEvidence};
 use multibeam_evidence::snapshot::Snapshot;
 use multibeam_ginkgo::protocol::SpecReport;
 use multibeam_ginkgo::report::GoTime;
@@ -73,8 +71,6 @@ struct RunningSpec {
     /// The problems found by creating a pod in the spec's namespace as a dry run.
     admission_problems: Arc<OnceLock<Vec<UnmetNeed>>>,
 }
-
-// === impl ClusterObserver ===
 
 impl ClusterObserver {
     /// Starts observing, before the process is spawned. `None` if the worker has no cluster.
@@ -202,16 +198,11 @@ impl ClusterObserver {
         let flush = async {
             while self.collection_tasks.join_next().await.is_some() {}
             let record = context.cluster_evidence();
-            let has_faults = record.evidence.probes.iter().any(|probe| !probe.faults.is_empty())
-                || record
-                    .requirements
-                    .requirement_checks
-                    .iter()
-                    .any(|check| !check.unmet.is_empty());
+            let has_faults = record.probes.iter().any(|probe| !probe.faults.is_empty())
+                || record.requirement_checks.iter().any(|check| !check.unmet.is_empty());
             // Upload even an empty list of suspected faults: it shows that an earlier fault has cleared.
-            let is_relevant = has_faults
-                || record.requirements.suspected_faults.is_some()
-                || !record.evidence.incidents.is_empty();
+            let is_relevant =
+                has_faults || record.suspected_faults.is_some() || !record.incidents.is_empty();
             if is_relevant
                 && context
                     .watcher
@@ -219,11 +210,7 @@ impl ClusterObserver {
             {
                 let json = serde_json::to_string_pretty(&record).unwrap_or_default();
                 context
-                    .upload_file(
-                        &format!("cluster-{}", record.evidence.cluster),
-                        EVIDENCE_FILE,
-                        &json,
-                    )
+                    .upload_file(&format!("cluster-{}", record.cluster), EVIDENCE_FILE, &json)
                     .await;
             }
         };
@@ -231,35 +218,28 @@ impl ClusterObserver {
     }
 }
 
-// === impl ObserverContext ===
-
 impl ObserverContext {
     /// The cluster-wide evidence so far: incidents, network checks, requirement checks, and suspected faults.
-    fn cluster_evidence(&self) -> EvidenceFile {
+    fn cluster_evidence(&self) -> Evidence {
         let mut incidents = self.watcher.store().incidents(now());
         incidents
             .iter_mut()
             .for_each(|incident| incident.detail = self.redact_secrets(&incident.detail));
-        let evidence = Evidence {
-            format: multibeam_evidence::record::FORMAT,
-            cluster: self.watcher.cluster.name().to_owned(),
-            spec: None,
-            incidents,
-            probes: self.target.probe_results.borrow().clone(),
-        };
         let mut suspected_faults = self.target.suspected_faults.borrow().clone();
         for unmet in &mut suspected_faults.unmet {
             unmet.problem.proof = self.redact_secrets(&unmet.problem.proof);
         }
         let suspected_faults = Some(suspected_faults).filter(|latest| latest.updated_at.is_some());
         let requirement_checks = self.target.requirement_results.borrow().clone();
-        EvidenceFile {
-            evidence,
-            requirements: RequirementEvidence {
-                unmet: Vec::new(),
-                requirement_checks,
-                suspected_faults,
-            },
+        Evidence {
+            format: multibeam_evidence::record::FORMAT,
+            cluster: self.watcher.cluster.name().to_owned(),
+            spec: None,
+            incidents,
+            probes: self.target.probe_results.borrow().clone(),
+            unmet: Vec::new(),
+            requirement_checks,
+            suspected_faults,
         }
     }
 
@@ -276,7 +256,7 @@ impl ObserverContext {
     }
 
     fn redact_secrets(&self, text: &str) -> String {
-        multibeam_kubernetes::inspect::mask_text(&self.target.redactor.redact(text))
+        multibeam_model::secrets::mask_text(&self.target.redactor.redact(text))
     }
 
     /// Redacts the suite's secrets from `text`, and uploads it. The caller must have masked any other secrets. Returns

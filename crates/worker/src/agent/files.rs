@@ -94,10 +94,7 @@ impl FileUploader {
             // These two codes concern one file only. Any other error would recur for each remaining file.
             has_given_up =
                 !matches!(status.code(), Code::InvalidArgument | Code::FailedPrecondition);
-            let reason = match status.code() {
-                Code::Unimplemented => "the coordinator is too old to take files",
-                _ => status.message(),
-            };
+            let reason = status.message();
             let error =
                 format!("files stay on the worker, first of all {}: {reason}", file.display());
             omitted.get_or_insert(OmittedFiles { bytes: 0, error }).bytes +=

@@ -24,7 +24,6 @@ pub(super) async fn needs_kuberc_off(target: &PreparedTarget) -> bool {
 }
 
 /// The working directory of the suite's processes. Suites expect to run in the directory of their binary.
-#[doc(hidden)]
 pub fn suite_working_dir(suite: &SuiteSpec, binary: &Path) -> PathBuf {
     if let Some(directory) = &suite.working_dir {
         return directory.into();
@@ -45,7 +44,6 @@ fn with_host_check<T>(
 
 /// Lists what this host lacks to run a suite, without discovering its specs. `is_kubernetes` is true for Kubernetes'
 /// own suite.
-#[must_use]
 pub fn diagnose(suite: &SuiteSpec, is_kubernetes: bool) -> Vec<Finding> {
     with_host_check(suite, Path::new(&suite.binary), |host_check| {
         host_check
@@ -57,7 +55,6 @@ pub fn diagnose(suite: &SuiteSpec, is_kubernetes: bool) -> Vec<Finding> {
 }
 
 /// A message for each program that this host lacks for the selected specs of Kubernetes' suite.
-#[must_use]
 pub fn missing_programs(suite: &SuiteSpec, binary: &Path, catalog: &Catalog) -> Vec<String> {
     let is_selected = |text: &str| catalog.is_kubernetes() && any_selected_contains(catalog, text);
     let missing =

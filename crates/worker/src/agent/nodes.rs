@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use multibeam_ginkgo::argv::given::{last_flag_value, parse_go_duration};
 use multibeam_kubernetes::doctor::{StartupWaitResult, UserWaitFlags, wait_for_cluster_startup};
-use multibeam_model::compat::runs_as_ginkgo;
 use multibeam_model::run::SuiteSpec;
+use multibeam_model::worker_options::runs_as_ginkgo;
 use multibeam_model::{ProcessId, SessionId};
 use tokio::sync::OnceCell;
 
@@ -40,7 +40,6 @@ impl NodeFlagsCache {
 }
 
 /// Parses the user-supplied suite flags that affect the wait for nodes.
-#[must_use]
 pub fn user_node_flags(suite: &SuiteSpec) -> UserWaitFlags {
     let value = |name| last_flag_value(&suite.args, name);
     let number = |name| value(name).and_then(|text| text.parse().ok());

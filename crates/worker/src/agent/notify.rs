@@ -39,10 +39,7 @@ impl NoticeSender {
 
     /// Like [`Self::send_remark`], for a note that blames a spec's wait on a fault that load does not explain.
     pub(super) async fn send_wait_cause(&self, cause: Remark) {
-        // Coordinators before 0.7 reject `Cause`, so fall back to a plain remark.
-        if !self.send(&WorkerNotice::Cause { cause: cause.clone() }).await {
-            self.send_remark(&cause).await;
-        }
+        self.send(&WorkerNotice::Cause { cause }).await;
     }
 
     /// Sends a finding for the scheduler.
@@ -50,9 +47,8 @@ impl NoticeSender {
         self.send(&WorkerNotice::Finding { cluster: cluster.to_owned(), finding }).await;
     }
 
-    /// Returns whether the notice was delivered. A failure is only logged, because notices are optional, and older
-    /// coordinators do not support them.
-    async fn send(&self, remark: &WorkerNotice) -> bool {
+    /// A failure is only logged, because notices are optional.
+    async fn send(&self, remark: &WorkerNotice) {
         let request = TellRequest {
             run: self.run.0.clone(),
             target: self.target.0,
@@ -62,10 +58,8 @@ impl NoticeSender {
             let (mut client, request) = (self.client.clone(), request.clone());
             async move { client.tell(request).await }
         });
-        let has_arrived = matches!(tokio::time::timeout(SEND_TIMEOUT, sent).await, Ok(Ok(_)));
-        if !has_arrived {
+        if !matches!(tokio::time::timeout(SEND_TIMEOUT, sent).await, Ok(Ok(_))) {
             tracing::info!(?remark, "the coordinator did not take a remark");
         }
-        has_arrived
     }
 }

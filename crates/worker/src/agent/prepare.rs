@@ -9,11 +9,11 @@ use std::sync::atomic::AtomicBool;
 use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_kubernetes::kubeconfig::secrets_of_current_context;
-use multibeam_model::compat::is_worker_variable;
 use multibeam_model::link::{DiscoverySummary, Prepare, PrepareError};
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::secrets::INHERITED_SECRETS;
 use multibeam_model::secrets::Redactor;
+use multibeam_model::worker_options::is_worker_variable;
 use multibeam_text::format_error_chain;
 use sha2::{Digest, Sha256};
 
@@ -89,7 +89,6 @@ pub async fn discover_suite(
 }
 
 /// Why a suite cannot be run.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct UnusableSuite {
     /// A message for the user that describes the problem and how to fix it.
@@ -102,7 +101,6 @@ pub struct UnusableSuite {
 ///
 /// # Errors
 /// If the suite cannot be discovered, or selects no spec.
-#[doc(hidden)]
 pub async fn try_discover_suite(
     guard: &GuardProgram,
     suite: &SuiteSpec,

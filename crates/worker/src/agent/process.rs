@@ -108,7 +108,6 @@ pub(super) async fn start_and_supervise(
     let mut driver = Driver::new(context.process, suite_map, cluster)
         .with_assignment(&context.start_order.serial_share, context.target.catalog_upload.clone());
     driver.detects_races = context.target.detects_races;
-    driver.may_have_old_ledger = context.is_service;
     driver.isolates_disruptive = context.target.isolates_disruptive();
     if is_first {
         let catalog = &context.target.catalog;

@@ -11,8 +11,8 @@ use multibeam_ginkgo::catalog::{Catalog, SerialIndex};
 use multibeam_ginkgo::protocol::MessageError;
 use multibeam_kubernetes::SuiteMark;
 use multibeam_kubernetes::host::{EMPTY_KUBERC, is_user_preference_var};
-use multibeam_model::compat::is_worker_variable;
 use multibeam_model::link::{StartProcess, WorkerMessage};
+use multibeam_model::worker_options::is_worker_variable;
 use multibeam_model::{GroupId, ProcessId, RunId};
 use multibeam_rt::tasks::TaskGroup;
 use tokio::sync::{mpsc, watch};
@@ -72,8 +72,6 @@ pub(super) struct ProcessContext {
     pub(super) cluster: Option<Arc<ClusterConnection>>,
     /// The id with which the process tags everything that it creates in the cluster.
     pub(super) mark: Option<SuiteMark>,
-    /// Whether the worker is a standalone service, and not embedded in `multibeam run`.
-    pub(super) is_service: bool,
     pub(super) observer: Option<ClusterObserver>,
     /// A locked file that stays open as long as any suite process is alive.
     pub(super) liveness_file: Option<Arc<File>>,

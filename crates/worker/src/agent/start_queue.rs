@@ -64,8 +64,6 @@ pub(super) struct ProcessInbox {
     buffered: VecDeque<ProcessMessage>,
 }
 
-// === impl StartQueue ===
-
 impl StartQueue {
     /// A queue sized for the available CPUs.
     pub(super) fn for_this_host() -> Self {
@@ -108,8 +106,6 @@ pub(super) async fn acquire_permit_after<T>(
     Some((request.acquire(inbox).await?, output))
 }
 
-// === impl PermitRequest ===
-
 impl PermitRequest {
     /// Waits for the permit. `None` if the process should no longer start.
     async fn acquire(self, inbox: &mut ProcessInbox) -> Option<OwnedSemaphorePermit> {
@@ -123,8 +119,6 @@ impl PermitRequest {
         inbox.unless_stopped(permit).await?.ok()
     }
 }
-
-// === impl ProcessInbox ===
 
 impl ProcessInbox {
     pub(super) fn new(messages: mpsc::Receiver<ProcessMessage>) -> Self {

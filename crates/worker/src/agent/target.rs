@@ -12,8 +12,8 @@ use multibeam_ginkgo::argv::SuiteOptions;
 use multibeam_ginkgo::argv::given::{REPORT_FLAGS, take_flag_values, take_switch};
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::GroupId;
-use multibeam_model::compat::runs_as_ginkgo;
 use multibeam_model::run::{Limits, SuiteSpec};
+use multibeam_model::worker_options::runs_as_ginkgo;
 use multibeam_probe::needs::{Checkup, NEEDS, Need, UnmetNeed};
 use multibeam_probe::suspicion::{Suspicions, describe_spec_blocker};
 

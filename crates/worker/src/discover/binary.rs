@@ -9,7 +9,7 @@ use std::time::SystemTime;
 use aws_lc_rs::digest::{Context, SHA256};
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::protocol::rpc::NewerFieldsPolicy;
-use multibeam_model::compat::ASK_VERSION_VARIABLE;
+use multibeam_model::worker_options::ASK_VERSION_VARIABLE;
 
 use super::DiscoverError;
 use super::discoverer::DISCOVERY_VARIABLE;
@@ -174,20 +174,17 @@ impl BinaryTraits {
 /// unknown flag, which would leak whatever a `TestMain` has already set up. Kubernetes' suite and suites derived from
 /// it are safe, because they parse their flags before any set-up. For any other suite that supports `--version`, the
 /// user can opt in with `MULTIBEAM_ASK_VERSION=1`.
-#[doc(hidden)]
 pub async fn tolerates_unknown_flags(path: &Path) -> bool {
     BinaryTraits::read(path).await.tolerates_unknown_flags
 }
 
 /// Whether a suite has a `TestMain` that may fail after the tests have run. Kubernetes' `TestMain` cannot: it just
 /// exits with the tests' status.
-#[doc(hidden)]
 pub async fn may_fail_in_test_main(path: &Path) -> bool {
     BinaryTraits::read(path).await.may_fail_in_test_main
 }
 
 /// Whether the file contains each of the strings. All false if it cannot be read.
-#[doc(hidden)]
 pub async fn file_contains_strings<const N: usize>(path: &Path, needles: [&str; N]) -> [bool; N] {
     let needles = needles.map(str::to_owned);
     search_file(path, move |file| find_strings(file, needles.each_ref().map(String::as_str))).await

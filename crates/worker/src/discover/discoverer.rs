@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anstream::adapter::strip_str;
-use multibeam_model::compat::ASK_VERSION_VARIABLE;
+use multibeam_model::worker_options::ASK_VERSION_VARIABLE;
 
 use super::error::Output;
 use super::{Binary, BinaryTraits, DiscoverError, DiscoverOptions};

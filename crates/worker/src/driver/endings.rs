@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use multibeam_ginkgo::compat::HELD_BACK_MESSAGE;
+use multibeam_ginkgo::disposition::HELD_BACK_MESSAGE;
 use multibeam_ginkgo::protocol::SpecReport;
 use multibeam_ginkgo::report::amend::with_interrupt_cause;
 use multibeam_ginkgo::report::{GoTime, ProgressReport, SyntheticOutcome};

@@ -3,7 +3,9 @@
 //!
 //! A process that crashes by itself has hit a bug. Its spec fails, because running it again could hide the bug.
 
-use multibeam_ginkgo::compat::{HELD_BACK_MESSAGE, SKIPPED_AFTER_CRASH_MESSAGE, crash_message};
+use multibeam_ginkgo::disposition::{
+    HELD_BACK_MESSAGE, SKIPPED_AFTER_CRASH_MESSAGE, crash_message,
+};
 use multibeam_ginkgo::protocol;
 use multibeam_ginkgo::report::{FailedProcess, GoTime, SpecReport, SyntheticOutcome, last_lines};
 use multibeam_ginkgo::spec as ginkgo;

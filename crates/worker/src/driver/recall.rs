@@ -22,8 +22,6 @@ pub(super) enum SerialRecall {
     Released,
 }
 
-// === impl SerialRecall ===
-
 impl SerialRecall {
     pub(super) fn mark_ordered(&mut self) {
         if *self == Self::NotOrdered {

@@ -1,7 +1,7 @@
 //! Handles a suite process's spec and suite node reports: matches them to attempts (executions of a spec group),
 //! uploads them to the ledger (the run's durable record), and emits events once they are stored.
 
-use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_ginkgo::disposition::SpecDisposition;
 use multibeam_ginkgo::protocol::{Answer, SpecReport};
 use multibeam_ginkgo::report::{FailedProcess, GoTime};
 use multibeam_ginkgo::spec::SpecHeader;

@@ -91,8 +91,7 @@ impl Driver {
                 && message != Some(GRACE_TIMEOUT_MESSAGE)
         {
             self.handle_node_report(ticket, report, out);
-        } else if (has_failed || node.state == SpecState::Interrupted) && !self.may_have_old_ledger
-        {
+        } else if has_failed || node.state == SpecState::Interrupted {
             let node =
                 SuiteNode::provisional(self.process, self.suite_node_count, report.raw.to_vec());
             self.suite_node_count += 1;
@@ -139,11 +138,6 @@ impl Driver {
         report: &SpecReport,
         out: &mut Vec<Output>,
     ) {
-        // If an earlier attempt was lost, a ledger before release 0.6 may mistake a provisional report for the final
-        // result.
-        if self.may_have_old_ledger && attempt.number > 1 {
-            return out.push(Output::Answer(ticket, Answer::Ok));
-        }
         let report = Report::provisional(attempt, ordinal, spec, report.raw.to_vec());
         self.upload_provisional(ticket, LedgerUpload::Report(report), out);
     }

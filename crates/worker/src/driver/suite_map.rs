@@ -160,20 +160,16 @@ impl SuiteMap {
     }
 
     /// The index that says that there are no more groups.
-    #[must_use]
     pub fn past_the_end(&self) -> u32 {
         u32::try_from(self.parallel.len()).expect("a suite has fewer than 2^32 groups")
     }
 
     /// The specs of a parallel group.
-    #[must_use]
     pub fn parallel_group(&self, group: GroupId) -> Option<&[ExpectedSpec]> {
         self.parallel.get(group.0 as usize).map(Vec::as_slice)
     }
 
     /// The index of a serial group in the serial list. Serial groups are numbered after the parallel ones.
-    #[must_use]
-    #[doc(hidden)]
     pub fn serial_index(&self, group: GroupId) -> Option<usize> {
         let index = (group.0 as usize).checked_sub(self.parallel.len())?;
         (index < self.serial.len()).then_some(index)

@@ -23,7 +23,6 @@ impl BootMillis {
     }
 
     /// The time from `now` until this moment; zero if it has passed.
-    #[doc(hidden)]
     pub fn saturating_duration_since(self, now: Self) -> Duration {
         Duration::from_millis(self.0.saturating_sub(now.0))
     }

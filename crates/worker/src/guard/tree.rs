@@ -33,7 +33,6 @@ pub(super) fn behind_wrappers(started: Pid) -> Pid {
 }
 
 /// The parent of every process, by process id.
-#[must_use]
 pub fn parent_pids() -> BTreeMap<i32, i32> {
     let Ok(entries) = fs::read_dir("/proc") else {
         return BTreeMap::new();

@@ -23,8 +23,6 @@ pub(super) struct MemoryUsage {
     pub(super) used: u64,
 }
 
-// === impl MemoryCgroup ===
-
 impl MemoryCgroup {
     /// The cgroup that limits this process, if the kernel would OOM-kill it as a whole.
     pub(super) fn for_current_process() -> Option<Self> {
@@ -87,8 +85,6 @@ pub(super) fn table_value(table: &str, name: &str) -> Option<u64> {
 pub(super) fn read_number(group: &Path, name: &str) -> Option<u64> {
     fs::read_to_string(group.join(name)).ok()?.trim().parse().ok()
 }
-
-// === impl MemoryUsage ===
 
 impl MemoryUsage {
     /// Whether the memory will soon be used up.

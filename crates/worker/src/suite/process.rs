@@ -11,7 +11,6 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::{mpsc, watch};
 
-pub use crate::compat::suite_process_names::*;
 use crate::guard::clock::BootMillis;
 use crate::guard::wire::{Exit, Order, Report, Signal};
 use crate::guard::{EXEC_COMMAND, GUARD_COMMAND};
@@ -36,7 +35,6 @@ impl GuardProgram {
     ///
     /// # Errors
     /// If there is no `/proc`.
-    #[doc(hidden)]
     pub fn current_exe() -> io::Result<Self> {
         std::fs::read_link("/proc/self/exe")?;
         Ok(Self { program: Executable::current() })
@@ -207,7 +205,6 @@ impl SuiteProcessHandle {
     }
 
     /// Watches how much of the process's output has been dropped. The amount is final only once the process has exited.
-    #[doc(hidden)]
     pub fn watch_output_loss(&self) -> watch::Receiver<Option<OutputLoss>> {
         self.loss.clone()
     }

@@ -33,7 +33,6 @@ use multibeam_ginkgo::protocol::rpc::{Codec, NewerFieldsPolicy};
 use multibeam_ginkgo::protocol::{
     self, Answer, Message, MessageError, PeerProtocol, ReceivedBody, Request,
 };
-use multibeam_model::secrets::Redactor;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -42,7 +41,6 @@ use super::rpc::RpcConnection;
 use super::secrets::SecretTracker;
 use super::socket::own_connections;
 use crate::blocking;
-pub use crate::compat::suite_server_names::*;
 
 /// The largest request body that is kept whole, in bytes. This is generous, because a report contains all
 /// output of its spec. A larger report is cut.
@@ -109,7 +107,6 @@ pub struct Urls {
 
 impl Urls {
     /// The URL of a process, without a slash at the end.
-    #[doc(hidden)]
     pub fn for_process(&self, process: u32) -> String {
         format!("http://{}/{}/{process}", self.address, self.token)
     }
@@ -143,13 +140,6 @@ impl Server {
         self
     }
 
-    /// Takes these secrets out of the reports.
-    #[must_use]
-    #[deprecated(note = "a worker redacts the secrets of its run itself")]
-    pub fn redacting(self, redactor: Redactor) -> Self {
-        self.with_secrets(SecretTracker::new(redactor, None))
-    }
-
     /// Redacts reports with a set of secrets that may grow.
     pub(crate) fn with_secrets(self, redactor: SecretTracker) -> Self {
         Self { redactor: AssertUnwindSafe(redactor), ..self }
@@ -157,7 +147,6 @@ impl Server {
 
     /// Subscribes to errors about invalid messages. Such messages then get no answer, so that their process waits until
     /// it is killed. Without a subscriber they get an error status.
-    #[doc(hidden)]
     pub fn subscribe_message_errors(&mut self) -> mpsc::Receiver<MessageError> {
         let (sender, receiver) = mpsc::channel(1);
         self.message_errors = Some(sender);

@@ -84,8 +84,6 @@ pub(crate) struct Pair {
     pub(crate) value: Bytes,
 }
 
-// === impl Etcd ===
-
 impl Etcd {
     /// The version of the etcd binary, if it can be run.
     pub(crate) fn version(program: &str) -> Option<String> {
@@ -220,8 +218,6 @@ async fn status(channel: tonic::transport::Channel) -> Result<StatusResponse, St
     let codec = ProstCodec::<StatusRequest, StatusResponse>::default();
     Ok(client.unary(Request::new(StatusRequest {}), path, codec).await?.into_inner())
 }
-
-// === impl EtcdClient ===
 
 impl Store for EtcdClient {
     type Item = Pair;

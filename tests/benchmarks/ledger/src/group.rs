@@ -64,8 +64,6 @@ pub(crate) struct Admin {
 #[derive(Clone)]
 pub(crate) struct Ledger(LedgerClient<Endpoints>);
 
-// === impl BenchmarkCa ===
-
 impl BenchmarkCa {
     const VALIDITY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -93,8 +91,6 @@ pub(crate) fn free_urls(count: usize) -> Outcome<Vec<String>> {
     let url = |listener: &TcpListener| Ok(format!("https://{}", listener.local_addr()?));
     listeners.iter().map(url).collect()
 }
-
-// === impl Group ===
 
 impl Group {
     /// Starts this many members with new directories, and waits until they have a leader.
@@ -258,8 +254,6 @@ fn client_with_size_limits(endpoints: Endpoints) -> LedgerClient<Endpoints> {
         .max_encoding_message_size(MAX_MESSAGE_BYTES)
 }
 
-// === impl Admin ===
-
 impl Admin {
     /// Removes a member. Only waits until the removal has started.
     pub(crate) async fn remove(&self, node: u64) -> Outcome<()> {
@@ -305,8 +299,6 @@ impl Admin {
         }
     }
 }
-
-// === impl Ledger ===
 
 impl Store for Ledger {
     /// Encoded commands. A worker sends one at a time.

@@ -281,8 +281,6 @@ async fn measure_workers(args: &Args, asks: workers::RequestTiming, dir: &Path) 
     .await
 }
 
-// === impl Payloads ===
-
 impl Payloads {
     fn new(seed: u64) -> Outcome<Self> {
         let reports = reports::typical(seed, REPORTS)?;

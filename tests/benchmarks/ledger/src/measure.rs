@@ -37,8 +37,6 @@ pub(crate) struct Bench {
     pub(crate) baseline: Option<EtcdBaseline>,
 }
 
-// === impl LedgerUnderTest ===
-
 impl LedgerUnderTest {
     /// The commands for this many reports, each for a different attempt. The payloads are used in turn.
     pub(crate) async fn reports(
@@ -55,8 +53,6 @@ impl LedgerUnderTest {
         Ok(items)
     }
 }
-
-// === impl EtcdBaseline ===
 
 impl EtcdBaseline {
     /// This many pairs with new keys. The values are used in turn.

@@ -45,8 +45,6 @@ pub(crate) struct OpenAttempt {
     group: u32,
 }
 
-// === impl Coordinator ===
-
 impl Coordinator {
     pub(crate) async fn become_active(client: LedgerClient<Endpoints>) -> Outcome<Self> {
         let mut this = Self { client, epoch: Epoch(0), runs_created: 0, free: Vec::new() };
@@ -131,8 +129,6 @@ impl Coordinator {
     }
 }
 
-// === impl OpenAttempt ===
-
 impl OpenAttempt {
     /// The report of this attempt's only spec, as the worker sends it.
     pub(crate) fn report(self, payload: &[u8]) -> Bytes {
@@ -199,6 +195,7 @@ pub(crate) fn run_spec(clusters: Vec<String>, processes: u32) -> RunSpec {
         limits: Limits::default(),
         matrix_junit: false,
         disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
+        known_failures: Vec::new(),
         pods: None,
     }
 }

@@ -37,7 +37,6 @@ impl RealRun {
     ///
     /// # Panics
     /// If the table of the run is damaged.
-    #[must_use]
     pub fn new(clusters: u32, processes: Option<u32>) -> Self {
         let durations = DurationEstimator::built_in();
         let (mut groups, mut hints, mut actual_durations) =
@@ -72,7 +71,6 @@ impl RealRun {
     }
 
     /// The run on `clusters` clusters that share one host with `cpus` CPUs.
-    #[must_use]
     pub fn on_one_host(clusters: u32, cpus: u32) -> Self {
         let mut run = Self::new(clusters, None);
         for (id, load) in &mut run.environment.loads {
@@ -83,7 +81,6 @@ impl RealRun {
     }
 
     /// What the scheduler expects.
-    #[must_use]
     pub fn plan(&self) -> &TargetPlan {
         &self.scenario.targets[0].plan
     }
@@ -93,7 +90,6 @@ impl RealRun {
     ///
     /// # Panics
     /// If the run never ends.
-    #[must_use]
     pub fn times_left(&self) -> Vec<f64> {
         let end = self
             .environment

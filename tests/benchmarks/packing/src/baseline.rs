@@ -19,7 +19,6 @@ pub enum Order {
 }
 
 /// How long this many clusters with this many processes each take.
-#[must_use]
 pub fn makespan(
     plan: &TargetPlan,
     durations: &ActualDurations,

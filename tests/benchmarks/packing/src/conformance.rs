@@ -16,7 +16,6 @@ pub const GOALS: [(u32, u32, f64); 6] =
     [(1, 8, 1.02), (2, 8, 1.03), (3, 8, 1.03), (4, 8, 1.05), (3, 16, 1.11), (4, 16, 1.16)];
 
 /// A parallel or serial group that takes this long.
-#[must_use]
 pub fn group(id: u32, serial: bool, expected: Duration) -> GroupPlan {
     GroupPlan {
         id: GroupId(id),
@@ -34,7 +33,6 @@ pub fn group(id: u32, serial: bool, expected: Duration) -> GroupPlan {
 ///
 /// # Panics
 /// If the table of durations is damaged.
-#[must_use]
 pub fn plan() -> TargetPlan {
     let row = |line: &str| {
         let (rest, seconds) = line.rsplit_once(',').expect("a column of seconds");
@@ -48,7 +46,6 @@ pub fn plan() -> TargetPlan {
 }
 
 /// One target on this many clusters with this many processes each.
-#[must_use]
 pub fn scenario(plan: TargetPlan, clusters: u32, slots: u32) -> Scenario {
     let ids = (0..clusters).map(ClusterId).collect();
     Scenario {
@@ -65,7 +62,6 @@ pub fn scenario(plan: TargetPlan, clusters: u32, slots: u32) -> Scenario {
 }
 
 /// How long the groups of a plan take if all expected durations are right.
-#[must_use]
 pub fn expected_durations(plan: &TargetPlan) -> ActualDurations {
     plan.groups.iter().map(|group| ((plan.target, group.id), group.expected)).collect()
 }

@@ -18,7 +18,6 @@ const SLOTS: u32 = 8;
 pub type Inputs = Vec<(Moment, Input)>;
 
 /// This many clusters with this many processes each, and this many parallel groups of 1 to 20 seconds.
-#[must_use]
 pub fn instance(clusters: u32, slots: u32, groups: u32) -> Scenario {
     let groups = (0..groups).map(|id| group(id, false, Duration::from_secs((id % 20 + 1).into())));
     let plan = TargetPlan { target: TargetId(0), groups: groups.collect() };
@@ -34,7 +33,6 @@ pub fn instance(clusters: u32, slots: u32, groups: u32) -> Scenario {
 ///
 /// # Panics
 /// If the run does not end.
-#[must_use]
 pub fn inputs(clusters: u32, slots: u32, groups: u32) -> Inputs {
     record_scheduler_inputs(&instance(clusters, slots, groups), &ActualDurations::new())
         .expect("every run ends")

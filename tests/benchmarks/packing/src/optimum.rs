@@ -19,11 +19,8 @@ pub struct SmallInstance {
     pub slots: u32,
 }
 
-// === impl SmallInstance ===
-
 impl SmallInstance {
     /// The instance of a seed. A third of the groups is serial, and a fifth is long.
-    #[must_use]
     pub fn draw(seed: u64) -> Self {
         let mut rng = SeededRng(seed);
         let groups = rng.range(2, 8);
@@ -40,7 +37,6 @@ impl SmallInstance {
     ///
     /// # Panics
     /// If the run does not end.
-    #[must_use]
     pub fn scheduled(&self) -> Duration {
         let scenario = scenario(self.plan.clone(), self.clusters, self.slots);
         let scenario = Scenario { costs: ProcessOverheads::NOTHING, ..scenario };
@@ -50,7 +46,6 @@ impl SmallInstance {
     /// The shortest possible time. This tries every assignment of parallel groups to processes and of serial
     /// groups to clusters, except for those that only swap equal processes or clusters, and those that are
     /// already worse. The order within a process or a cluster does not matter.
-    #[must_use]
     pub fn optimum(&self) -> Duration {
         let mut groups: Vec<&GroupPlan> = self.plan.groups.iter().collect();
         groups.sort_by_key(|group| std::cmp::Reverse(group.expected));
@@ -71,8 +66,6 @@ struct Search<'a> {
     loads: Vec<Vec<Duration>>,
     best: Duration,
 }
-
-// === impl Search ===
 
 impl Search<'_> {
     fn place(&mut self, next: usize) {

@@ -81,7 +81,6 @@ impl World {
     ///
     /// # Panics
     /// If it does not end within a day.
-    #[must_use]
     pub fn run(self, seed: u64) -> Outcome {
         let (worker, mut sim) = (WorkerId::from("w"), Sim::new(seed));
         let slots = self.processes.unwrap_or(MAX_PROCESSES);

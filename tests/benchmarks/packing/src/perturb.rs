@@ -9,7 +9,6 @@ use crate::conformance::expected_durations;
 
 /// Adds log-normal noise to every group, with a standard deviation of 0.3, so that two of three groups are
 /// within a third of the expected duration. A tenth of the groups takes five times as long.
-#[must_use]
 pub fn noisy(plan: &TargetPlan, seed: u64) -> ActualDurations {
     let mut rng = SeededRng(seed);
     let mut durations = expected_durations(plan);
@@ -21,7 +20,6 @@ pub fn noisy(plan: &TargetPlan, seed: u64) -> ActualDurations {
 }
 
 /// The plan with every expected duration wrong by its own random factor, up to `factor` in either direction.
-#[must_use]
 pub fn misjudged(plan: &TargetPlan, factor: f64, seed: u64) -> TargetPlan {
     let mut rng = SeededRng(seed);
     let mut plan = plan.clone();
@@ -32,7 +30,6 @@ pub fn misjudged(plan: &TargetPlan, factor: f64, seed: u64) -> TargetPlan {
 }
 
 /// The plan with the same expected duration for all groups, as if nothing was known.
-#[must_use]
 pub fn unknown(plan: &TargetPlan, expected: Duration) -> TargetPlan {
     let mut plan = plan.clone();
     for group in &mut plan.groups {
@@ -42,7 +39,6 @@ pub fn unknown(plan: &TargetPlan, expected: Duration) -> TargetPlan {
 }
 
 /// The plan with the actual durations, which determine its lower bound.
-#[must_use]
 pub fn with_actual_durations(plan: &TargetPlan, durations: &ActualDurations) -> TargetPlan {
     let mut plan = plan.clone();
     for group in &mut plan.groups {
@@ -52,7 +48,6 @@ pub fn with_actual_durations(plan: &TargetPlan, durations: &ActualDurations) -> 
 }
 
 /// The plan with every expected duration wrong by the same factor.
-#[must_use]
 pub fn scaled(plan: &TargetPlan, factor: f64) -> TargetPlan {
     let mut plan = plan.clone();
     for group in &mut plan.groups {

@@ -283,3 +283,14 @@ fn slow_complete_results_count_although_the_run_did_not_ask_for_certification() 
     let merge = ["merge", "--results", "merged", "--notes", "known.txt"];
     let _ = vendor.0.run(merge.into_iter().chain(results.path().to_str())).expect(0);
 }
+
+#[test]
+fn slow_a_shard_and_a_repeated_run_break_rules_of_their_own() {
+    for (flag, rule) in [("--shard=1/2", "error[run-shard]"), ("--repeat=2", "error[run-repeat]")] {
+        let vendor = Vendor::new();
+        let file = vendor.file(&[("metal", &Build::new(37, 1, ""))]).set(&["certified"], false);
+        let results = vendor.run(&file, &[flag]).1;
+        let verified = vendor.0.run(["verify".as_ref(), results.path().as_os_str()]).expect(1);
+        assert_has(&verified.stdout, rule);
+    }
+}

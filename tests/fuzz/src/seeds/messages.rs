@@ -104,6 +104,7 @@ pub(crate) fn submissions() -> Vec<Vec<u8>> {
         limits: Limits::default(),
         matrix_junit: true,
         disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
+        known_failures: Vec::new(),
         pods: None,
     };
     let spec_json = Bytes::from(serde_json::to_vec(&spec).expect("it has string keys only"));

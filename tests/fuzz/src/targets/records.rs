@@ -5,7 +5,7 @@ use multibeam_evidence::message::condense_object_dumps;
 use multibeam_evidence::record;
 use multibeam_results::triage::Triage;
 use multibeam_shards::command::{LocatedCommandRecord, assess_commands};
-use multibeam_shards::merge::{Job, sort};
+use multibeam_shards::merge::{Invocation, Job, group_into_targets};
 use multibeam_shards::{MergeRecord, ShardRecord};
 use serde_json::Value;
 
@@ -23,12 +23,16 @@ fn shard(data: &[u8]) -> bool {
         timeline: Default::default(),
         plugins: Default::default(),
     };
-    assert!(sort(&[job]).iter().all(|target| target.parts.len() == 1));
+    assert!(
+        group_into_targets(&[job], &[Invocation::default()])
+            .iter()
+            .all(|target| target.parts.len() == 1)
+    );
     true
 }
 
 fn evidence(data: &[u8]) -> bool {
-    let Ok(record::EvidenceFile { evidence, .. }) = record::EvidenceFile::read(data) else {
+    let Ok(evidence) = record::Evidence::read(data) else {
         return false;
     };
     let Some(spec) = &evidence.spec else { return false };

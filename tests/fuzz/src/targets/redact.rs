@@ -4,7 +4,7 @@ use std::io::Cursor;
 use std::sync::LazyLock;
 
 use multibeam_model::secrets::Redactor;
-use multibeam_model::secrets::internal::mask_text;
+use multibeam_model::secrets::mask_text;
 use multibeam_redact::{MaskedValues, SecretCleaner};
 
 static REDACTOR: LazyLock<Redactor> = LazyLock::new(|| {

@@ -34,7 +34,6 @@ const LAYERS: &[(&str, &[&str])] = &[
             "view",
         ],
     ),
-    ("compat", &["args", "commands", "error"]),
 ];
 
 #[test]
@@ -84,8 +83,6 @@ fn slow_a_planted_cycle_is_found() {
 
 /// The source of each module outside of tests.
 struct Sources(BTreeMap<Module, String>);
-
-// === impl Sources ===
 
 impl Sources {
     fn read_cli() -> Self {

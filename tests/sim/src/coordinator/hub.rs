@@ -61,8 +61,6 @@ impl World {
         }
     }
 
-    // === workers ===
-
     pub(super) fn worker_joins(&mut self, n: usize, hello: &Hello, unready: bool) {
         let cluster = ClusterId(hello.cluster);
         let worker = hello.worker.clone();
@@ -216,8 +214,6 @@ impl World {
         self.counts.count("cancelled");
         self.schedule(n, Input::Cancel { force });
     }
-
-    // === the scheduler ===
 
     pub(crate) fn scheduler_wakes(&mut self, n: usize, generation: u64) {
         let Some(run) = self.active_run(n).filter(|run| run.generation == generation) else {

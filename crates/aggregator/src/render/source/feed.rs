@@ -34,7 +34,6 @@ pub enum ReportFeedItem<'a> {
 
 impl SpecReportFeed {
     /// The feed of a target.
-    #[must_use]
     pub fn new(ledger: &LedgerHandle, run: RunId, target: TargetId) -> Self {
         let (mut applied, sent) = (ledger.watch_applied_index(), BTreeSet::new());
         applied.mark_changed();

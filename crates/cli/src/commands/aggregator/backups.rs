@@ -10,33 +10,29 @@ use multibeam_services::group::no_leader_error;
 use multibeam_text::{count, format_byte_size};
 
 use super::members::group_at;
-use crate::args::{BackupTransfer, GroupBackupArgs};
+use crate::args::GroupLocation;
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::terminal::print_line;
 
-pub(crate) async fn run(
-    GroupBackupArgs { location, transfer }: GroupBackupArgs,
-) -> Result<Exit, CliError> {
-    let (group, notices) = (group_at(&location, Role::Aggregator).await?, stderr_notices());
-    match transfer {
-        BackupTransfer::Save(file) => {
-            let saved =
-                write_file(&file, async |out| Ok(group.back_up(out, &notices).await?)).await?;
-            let (runs, size) = (count(saved.runs as usize, "run"), format_byte_size(saved.bytes));
-            print_line(format_args!("{runs}, {size}, written to {}", file.display()))?;
-            if saved.is_stale {
-                let hint = "the backup is what one member has, and may lack the newest results";
-                return Err(no_leader_error().hint(hint).into());
-            }
-        }
-        BackupTransfer::Restore(file) => {
-            let ledger = group.restore(&mut open_file(&file)?, &notices).await?;
-            print_line(format_args!("{} restored", count(ledger.runs as usize, "run")))?;
-            for run in ledger.unfinished {
-                print_line(format_args!("{run} had not ended, and is cancelled"))?;
-            }
-        }
+pub(super) async fn save(location: &GroupLocation, file: &Path) -> Result<Exit, CliError> {
+    let (group, notices) = (group_at(location, Role::Aggregator).await?, stderr_notices());
+    let saved = write_file(file, async |out| Ok(group.back_up(out, &notices).await?)).await?;
+    let (runs, size) = (count(saved.runs as usize, "run"), format_byte_size(saved.bytes));
+    print_line(format_args!("{runs}, {size}, written to {}", file.display()))?;
+    if saved.is_stale {
+        let hint = "the backup is what one member has, and may lack the newest results";
+        return Err(no_leader_error().hint(hint).into());
+    }
+    Ok(Exit::SUCCESS)
+}
+
+pub(super) async fn restore(location: &GroupLocation, file: &Path) -> Result<Exit, CliError> {
+    let (group, notices) = (group_at(location, Role::Aggregator).await?, stderr_notices());
+    let ledger = group.restore(&mut open_file(file)?, &notices).await?;
+    print_line(format_args!("{} restored", count(ledger.runs as usize, "run")))?;
+    for run in ledger.unfinished {
+        print_line(format_args!("{run} had not ended, and is cancelled"))?;
     }
     Ok(Exit::SUCCESS)
 }

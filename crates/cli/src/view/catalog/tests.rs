@@ -95,6 +95,7 @@ fn run() -> RunSpec {
         limits: Limits::default(),
         matrix_junit: false,
         disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
+        known_failures: Vec::new(),
         pods: None,
     }
 }

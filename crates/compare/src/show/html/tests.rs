@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use super::super::fixture;
 use super::*;
 use crate::compare::compare;
-use crate::input::{Outcome, Run, Target};
+use multibeam_reader::outcomes::{Outcome, Run, Target};
 
 fn hostile(text: &str) -> Run {
     let mut target = Target { name: text.to_owned(), ..Target::default() };

@@ -31,7 +31,6 @@ impl Console {
     }
 
     /// [`Self::new`] with a choice of colours.
-    #[doc(hidden)]
     pub fn with_palette(
         suite: &SuiteHeader,
         dialect: ReportDialect,
@@ -52,7 +51,6 @@ impl Console {
     ///
     /// # Errors
     /// If this is not the JSON of a spec report.
-    #[doc(hidden)]
     pub fn add_spec_report(&mut self, json: &[u8]) -> Result<(), RenderError> {
         let spec =
             SpecReport::parse(json).map_err(|source| RenderError::Spec { index: 0, source })?;
@@ -62,7 +60,6 @@ impl Console {
 
     /// Adds the progress report of a running spec. Prints nothing if `json` cannot be parsed, as when an oversized
     /// report was dropped.
-    #[doc(hidden)]
     pub fn add_progress_report(&mut self, json: &[u8]) -> Result<(), RenderError> {
         #[derive(serde::Deserialize)]
         struct ProgressMessage {
@@ -81,7 +78,6 @@ impl Console {
     ///
     /// # Errors
     /// If it cannot be printed.
-    #[doc(hidden)]
     pub fn add_summary<S: ReportSource + ?Sized>(&mut self, source: &S) -> Result<(), RenderError> {
         let suite = source.suite();
         if self.out.settings.verbosity == Verbosity::Succinct && suite.suite_succeeded {
@@ -97,7 +93,6 @@ impl Console {
     }
 
     /// Drains the buffered output. All of it goes through `escape`, except for Ginkgo's own GitHub workflow commands.
-    #[doc(hidden)]
     pub fn take_output(&mut self, escape: impl Fn(&str) -> Cow<'_, str>) -> String {
         let (bytes, commands) = self.out.take_output();
         let (mut text, mut copied) = (String::new(), 0);

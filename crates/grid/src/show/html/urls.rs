@@ -1,7 +1,6 @@
 //! Builds relative URLs from the grid to other HTML files.
 
 /// The relative URL from the directory `from` to the file `to`. Both are absolute paths.
-#[must_use]
 pub fn relative_url(from: &str, to: &str) -> String {
     let parts = |path: &'_ str| -> Vec<String> {
         path.split('/').filter(|part| !part.is_empty()).map(str::to_owned).collect()
@@ -15,9 +14,8 @@ pub fn relative_url(from: &str, to: &str) -> String {
 }
 
 /// Percent-encodes a URL component.
-#[must_use]
 pub fn encode_url_component(text: &str) -> String {
-    multibeam_text::internal::percent_encode(text, b"-._~")
+    multibeam_text::percent_encode(text, b"-._~")
 }
 
 #[cfg(test)]

@@ -90,13 +90,11 @@ impl PodAllowance {
     }
 
     /// The smallest allowance of any node.
-    #[must_use]
     pub fn min_per_node(&self) -> u32 {
         self.0.values().copied().min().unwrap_or(u32::MAX)
     }
 
     /// Whether no node may get a pod.
-    #[must_use]
     pub fn is_zero(&self) -> bool {
         self.0.values().max() == Some(&0)
     }
@@ -135,7 +133,6 @@ impl ProbeCapacity {
     }
 
     /// Estimates the peak number of pods that the probe runs at once. Counts at most three nodes.
-    #[must_use]
     pub fn peak_pod_count(&self) -> u32 {
         let sum = |limits: &PodAllowance, max_per_node: u32| -> u32 {
             limits.0.values().take(3).map(|free| max_per_node.min(*free)).sum()

@@ -15,7 +15,6 @@ use super::node::NodeView;
 use super::pod::PodView;
 use super::quantity::parse_quantity;
 use crate::client::{Cluster, ClusterError, RetryBudget, json, list_mapped, read, server_now};
-pub use crate::compat::doctor_load_names::*;
 use crate::pods::namespace::ScratchPurpose;
 
 /// The API path that lists pending pods from the API server's cache.
@@ -43,7 +42,6 @@ struct ResourceAmounts {
 }
 
 /// The nodes of a cluster at one time.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct NodeSnapshot(Vec<NodeView>);
 
@@ -57,14 +55,12 @@ impl NodeSnapshot {
     }
 
     /// The machine that hosts all nodes, if they share one.
-    #[must_use]
     pub fn shared_host(&self) -> Option<HostId> {
         let first = machine_of(self.0.first()?)?;
         self.0.iter().all(|node| machine_of(node) == Some(first)).then(|| HostId(first.to_owned()))
     }
 
     /// Whether the cluster has no node.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -117,7 +113,6 @@ impl NodeRequests {
     ///
     /// # Errors
     /// If the nodes cannot be read.
-    #[doc(hidden)]
     pub async fn read_free_capacity(
         &self,
         cluster: &Cluster,
@@ -127,8 +122,6 @@ impl NodeRequests {
 
     /// Returns the free capacity of those `nodes` that are usable and have no resource pressure, or `None` if there are
     /// none.
-    #[doc(hidden)]
-    #[must_use]
     pub fn free_capacity_on(&self, nodes: &NodeSnapshot) -> Option<Capacity> {
         self.sum_free_capacity(&nodes.0)
     }

@@ -34,16 +34,12 @@ pub struct SuiteHostCheck<'a> {
 
 impl<'a> SuiteHostCheck<'a> {
     /// Creates a check for `binary`, without arguments or additional environment variables.
-    #[must_use]
-    #[doc(hidden)]
     pub fn for_binary(binary: &'a Path) -> Self {
         static EMPTY_ENV: BTreeMap<String, String> = BTreeMap::new();
         Self { binary, directory: Path::new("."), args: &[], env: &EMPTY_ENV }
     }
 
     /// Why this host cannot start the binary, if its loader or libraries are the reason.
-    #[must_use]
-    #[doc(hidden)]
     pub fn check_loadable(&self) -> Option<Finding> {
         let error = Executable::at(self.binary).libraries(self.env).err()?;
         Some(load_error_finding(&self.binary.display().to_string(), &error, Severity::Error))
@@ -120,7 +116,6 @@ impl<'a> SuiteHostCheck<'a> {
 
 /// Checks this host for an official suite's dependencies. kubectl is not checked, because it is downloaded with the
 /// suite. `env` is added to the suite's environment.
-#[must_use]
 pub fn check_host_for_official_suite(env: &BTreeMap<String, String>) -> Vec<Finding> {
     let loader = match std::env::consts::ARCH {
         "x86_64" => Some(Path::new("/lib64/ld-linux-x86-64.so.2")),

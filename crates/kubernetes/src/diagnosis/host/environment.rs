@@ -26,7 +26,6 @@ const PERSONAL_VARIABLES: [&str; 7] = [
 ];
 
 /// Whether an environment variable is a personal setting that Kubernetes' suite must not inherit.
-#[must_use]
 pub fn is_user_preference_var(variable: &OsStr) -> bool {
     let name = variable.to_string_lossy();
     PERSONAL_VARIABLES.contains(&&*name)

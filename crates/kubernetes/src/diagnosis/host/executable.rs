@@ -46,8 +46,6 @@ impl Executable {
 
     /// The current process's binary. This also works if the process was started as `ld.so BINARY`, in which case
     /// `/proc/self/exe` points to the loader.
-    #[must_use]
-    #[doc(hidden)]
     pub fn current() -> Self {
         Self::through_loader().unwrap_or_else(|| Self::at(PROC_SELF_EXE))
     }
@@ -67,7 +65,6 @@ impl Executable {
     }
 
     /// The path of the binary.
-    #[must_use]
     pub fn file(&self) -> &Path {
         &self.file
     }
@@ -78,7 +75,6 @@ impl Executable {
 
     /// A command that starts the binary. Any library path is passed as a loader option and not in `LD_LIBRARY_PATH`, so
     /// that the binary's child processes do not inherit it.
-    #[must_use]
     pub fn command(&self) -> Command {
         let Some(options) = &self.loader_options else { return Command::new(&self.file) };
         let mut command = Command::new(PROC_SELF_EXE);

@@ -36,13 +36,11 @@ pub(crate) enum ChecksOutcome<T> {
 
 impl DeadlineExtension {
     /// Allows up to [`EXTENDED_DEADLINE`].
-    #[must_use]
     pub fn new(suspicions: watch::Sender<Suspicions>) -> Self {
         Self { limit: EXTENDED_DEADLINE, suspicions, has_network_fault: AtomicBool::new(false) }
     }
 
     /// Converts the current suspicions into warnings. Used when the probe has not proven any fault.
-    #[must_use]
     pub fn suspected_findings(&self) -> Vec<Finding> {
         let Suspicions { faults, unmet, .. } = &*self.suspicions.borrow();
         let faults = faults

@@ -12,7 +12,6 @@ use crate::leftovers::mark::SuiteMark;
 /// The kind of object or node property that an action changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[serde(rename = "Kind")]
 pub enum LeftoverKind {
     /// A namespace.
     Namespace,

@@ -22,7 +22,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// One line of a [`CleanupReport`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Entry")]
 pub struct CleanupEntry {
     /// The kind of object or node property.
     pub kind: LeftoverKind,

@@ -41,7 +41,6 @@ pub struct Snapshot {
 
 /// An object's UID, and the clients that created it and wrote to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Object")]
 pub struct ObjectOrigin {
     /// The object's UID, which distinguishes it from a recreated object with the same name.
     pub uid: String,
@@ -118,7 +117,6 @@ pub struct Baseline(pub(super) Snapshot);
 
 impl Baseline {
     /// Declares `state` the baseline.
-    #[doc(hidden)]
     pub fn from_snapshot(state: Snapshot) -> Self {
         Self(state)
     }

@@ -1,5 +1,6 @@
 //! Saves kubelet data into a snapshot: container logs, and the settings, health, and journals of nodes.
 
+use multibeam_model::secrets::mask_object;
 use std::io;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -9,7 +10,7 @@ use serde_json::{Value, json};
 use super::journal_pod::JournalPods;
 use super::writer::SnapshotWriter;
 use crate::client::{Cluster, ClusterError, RetryBudget};
-use crate::observe::inspect::{LogOptions, mask_object, node_log, pod_log, read_response_tail};
+use crate::observe::inspect::{LogOptions, node_log, pod_log, read_response_tail};
 
 /// The file with the journal of a node, in `hosts/NODE`.
 pub const JOURNAL_FILE: &str = "journal.txt";

@@ -14,7 +14,7 @@ use super::logs::{ContainerLog, NodeLogSource};
 use super::writer::SnapshotWriter;
 use crate::client::cluster::Readiness;
 use crate::client::{Cluster, ClusterError, RetryBudget, read};
-use crate::observe::inspect::mask_object;
+use multibeam_model::secrets::mask_object;
 
 /// How many objects of one kind are saved.
 const MAX_OBJECTS: usize = 1_000_000;

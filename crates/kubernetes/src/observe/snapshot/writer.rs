@@ -12,7 +12,7 @@ use multibeam_redact::SecretCleaner;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::observe::inspect::mask_text;
+use multibeam_model::secrets::mask_text;
 
 /// The suffix that closes a JSON list file.
 const LIST_END: &str = "\n]}\n";

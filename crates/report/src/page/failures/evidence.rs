@@ -4,7 +4,7 @@ use multibeam_evidence::cause::FailureObservations;
 use multibeam_evidence::record::{EVIDENCE_FILE, Incident, Obstacle, Pod, Service};
 use multibeam_pages::{Markup, definition_list, escape_unprintable, html};
 use multibeam_text::count;
-use multibeam_text::internal::percent_encode;
+use multibeam_text::percent_encode;
 
 use crate::evidence::FailureEvidence;
 use crate::page::formatting::format_time;

@@ -11,7 +11,6 @@ const STANDARD_STATUSES: [&str; 6] = ["passed", "failed", "skipped", "timeout", 
 /// A plugin, a node, a file, a suite, or a test (`results.Item` of vmware-tanzu/sonobuoy).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[serde(rename = "Item")]
 pub struct SonobuoyItem {
     /// The item's name.
     pub name: String,
@@ -30,7 +29,6 @@ pub struct SonobuoyItem {
 
 impl SonobuoyItem {
     /// Creates a leaf item for one test.
-    #[must_use]
     pub fn new(name: impl Into<String>, status: &str) -> Self {
         Self { name: name.into(), status: status.to_owned(), ..Self::default() }
     }
@@ -38,8 +36,6 @@ impl SonobuoyItem {
     /// Creates a parent of `items`. Its status is `failed` if any leaf failed, `unknown` if any leaf is unknown or
     /// `items` is empty, and `passed` otherwise. If any leaf has a custom status, the parent lists the count of each
     /// status instead.
-    #[must_use]
-    #[doc(hidden)]
     pub fn with_children(name: impl Into<String>, items: Vec<Self>) -> Self {
         let mut item = Self { name: name.into(), items, ..Self::default() };
         let counts = item.counts();
@@ -63,7 +59,6 @@ impl SonobuoyItem {
     }
 
     /// The descendants without children, or the item itself if it has none.
-    #[must_use]
     pub fn leaves(&self) -> Vec<&Self> {
         if self.items.is_empty() {
             vec![self]
@@ -73,7 +68,6 @@ impl SonobuoyItem {
     }
 
     /// The number of leaves with each status.
-    #[must_use]
     pub fn counts(&self) -> BTreeMap<String, usize> {
         let mut counts = BTreeMap::new();
         self.leaves().iter().for_each(|leaf| *counts.entry(leaf.status.clone()).or_default() += 1);
@@ -81,7 +75,6 @@ impl SonobuoyItem {
     }
 
     /// Whether the item's own status is a failure.
-    #[must_use]
     pub fn has_failed(&self) -> bool {
         matches!(self.status.as_str(), "failed" | "timeout")
     }

@@ -16,7 +16,6 @@ use serde_json::value::RawValue;
 use super::description;
 use super::sources::AuditSources;
 use super::store::{COVERAGE_DB_FILE, warn_about_unreadable_input};
-pub use crate::compat::coverage_collect_names::*;
 use crate::results::runs::paste::{RunAt, format_command};
 use crate::results::runs::read::RunResults;
 use crate::support::clock::now;

@@ -3,7 +3,6 @@
 use multibeam_coverage::ImportSummary;
 use multibeam_text::count;
 
-pub use crate::compat::coverage_store_names::*;
 use crate::support::error::format_error_chain;
 use crate::support::notice::Notices;
 

@@ -11,7 +11,6 @@ use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_results::RunJson;
-use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::{
     Driver, ONLY_PLUGINS_REASON, PLUGIN_JSON_FORMAT, PluginJson, PluginState, ResultFormat,
     latest_time, worst_verdict,
@@ -20,10 +19,9 @@ use multibeam_results::run_json::TargetJson;
 use multibeam_state::{FinishingStep, Phase, RunDirOwner};
 use tokio::sync::{Mutex, watch};
 
-use super::plan::{self, PluginPlan};
+use super::plan::PluginPlan;
 use super::records::{read_all_plugin_records, write_plugin_record};
 use super::target::{self, PluginContext};
-use crate::results::runs::conclusion::wait_for_run_files;
 use crate::results::runs::run_json::update_run_json;
 use crate::services::run_directory::enter_phase;
 use crate::support::clock::now_as_go_time;
@@ -37,24 +35,6 @@ pub(crate) struct PluginStage {
     plan: PluginPlan,
     /// This process's exclusive right to write to the run's directory.
     dir_lock: RunDirOwner,
-}
-
-/// Waits until another process has finished the plugins of a run. Returns `suite_status` with the verdict of the whole
-/// run.
-///
-/// # Errors
-/// When the run's summary cannot be read.
-#[deprecated(note = "use `Outcome::conclusion`")]
-pub async fn last_status(
-    directory: &RunDirectory,
-    suite_status: RunStatus,
-) -> Result<RunStatus, Error> {
-    if !plan::plugin_plan_path(directory).exists() {
-        return Ok(suite_status);
-    }
-    wait_for_run_files(directory).await;
-    let verdict = RunResults::in_directory(directory.path().to_owned())?.summary.verdict;
-    Ok(RunStatus { verdict: verdict.or(Some(Verdict::Incomplete)), ..suite_status })
 }
 
 /// Saves the plugin plan in a new run's directory. The run then counts as unfinished until all plugins have finished.

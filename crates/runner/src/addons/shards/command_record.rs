@@ -101,7 +101,6 @@ impl CommandRecorder {
     }
 
     /// Whether any failure has been recorded, either a failed run or a failure outside any run.
-    #[must_use]
     pub fn has_failure(&self) -> bool {
         !self.failed_runs.is_empty() || !self.record.failures.is_empty()
     }

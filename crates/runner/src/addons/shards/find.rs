@@ -20,9 +20,8 @@ use multibeam_shards::merge::Job;
 use multibeam_shards::{MERGED_JSON, MergeRecord, SHARD_JSON, ShardRecord};
 
 use super::command_record::{is_command_record_name, read_command_record};
-use super::compat::FAILED_MARK;
 use super::cover_profiles::StandaloneProfiles;
-use crate::results::runs::timeline;
+use super::stored::FAILED_MARK;
 use crate::support::error::format_error_chain;
 use crate::support::files::read_limited;
 use crate::support::notice::Notices;
@@ -268,7 +267,7 @@ impl Search<'_> {
         });
         let plugins = plugins.collect::<io::Result<_>>()?;
         let mut job = Job { record: shard_record, summary, timeline: Default::default(), plugins };
-        job.timeline = timeline::read(directory, run_id(&job));
+        job.timeline = multibeam_reader::own::read_timeline(directory, run_id(&job));
         self.runs.push((
             job,
             directory.to_owned(),

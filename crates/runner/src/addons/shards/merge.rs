@@ -57,7 +57,6 @@ pub struct Merge {
 }
 
 /// Whether the run in a directory is the result of a merge. Such a run has result files, but no database.
-#[must_use]
 pub fn is_merged(directory: &Path) -> bool {
     directory.join(MERGED_JSON).exists()
 }
@@ -83,7 +82,6 @@ impl Merge {
     ///
     /// # Errors
     /// As [`Self::perform`], and when the run file has mistakes.
-    #[doc(hidden)]
     pub fn perform_with_run_file(
         &self,
         run_file: Option<&Path>,

@@ -4,7 +4,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use multibeam_images::internal::LockedTempDir;
+use multibeam_images::LockedTempDir;
 
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 

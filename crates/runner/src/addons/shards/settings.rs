@@ -39,7 +39,6 @@ pub struct ShardSettings {
 
 impl Sharding {
     /// The shard to run, if any. An invalid variable is ignored here, and rejected by [`Self::read`].
-    #[must_use]
     pub fn shard(&self) -> Option<Shard> {
         self.shard.or_else(|| non_empty_env(SHARD_VARIABLE)?.to_str()?.parse().ok())
     }
@@ -75,7 +74,6 @@ impl Sharding {
 impl ShardSettings {
     /// Divides the selected specs of a suite into `count` shards. The result does not depend on this machine or its
     /// timing history.
-    #[must_use]
     pub fn divide(&self, catalog: &Catalog, count: u32) -> Division {
         self.divide_with_changing_names(catalog, &ChangingSpecNames::default(), count)
     }
@@ -94,7 +92,6 @@ impl ShardSettings {
     }
 
     /// Returns the catalog (the suite's spec list) with only this shard's specs selected.
-    #[must_use]
     pub fn restrict_to_shard(&self, full_catalog: Catalog) -> Catalog {
         match self.shard {
             Some(shard) => {
@@ -105,7 +102,6 @@ impl ShardSettings {
     }
 
     /// Adds the loaded spec durations to `history`.
-    #[must_use]
     pub fn add_durations_to(&self, mut history: History) -> History {
         for measurement in self.durations.measurements() {
             history.add_measurement(&measurement);

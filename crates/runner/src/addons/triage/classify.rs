@@ -5,11 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
-use multibeam_ginkgo::compat::{SpecDisposition, is_multibeam_reason};
+use multibeam_ginkgo::disposition::{SpecDisposition, is_multibeam_reason};
 use multibeam_grid::{KnownFailureNotes, Note};
-use multibeam_model::compat::Round;
-use multibeam_model::known_failures::KnownFailures;
 use multibeam_model::outcome::Verdict;
+use multibeam_model::round::Round;
 use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_model::spec_id::{NameSource, SpecList};
 use multibeam_model::spec_text::collapse_white_space;
@@ -53,8 +52,8 @@ impl TriageCriteria {
     }
 
     /// The known failures of each target of a run.
-    pub(crate) fn known_failures(&self, spec: &RunSpec) -> Result<KnownFailures, Error> {
-        let Some(notes) = &self.known_failures_text else { return Ok(KnownFailures::default()) };
+    pub(crate) fn known_failures(&self, spec: &RunSpec) -> Result<Vec<Vec<String>>, Error> {
+        let Some(notes) = &self.known_failures_text else { return Ok(Vec::new()) };
         let notes = KnownFailureNotes::read(notes, i64::MAX).or_fail(ErrorKind::Input)?;
         let names = |target: &TargetSpec| {
             let name = Round::parse(spec.mode.as_ref(), &target.name).target;
@@ -62,7 +61,7 @@ impl TriageCriteria {
                 notes.match_known_failures(&SpecList::default(), name, &target.labels);
             target_notes.into_iter().map(|(note, _)| note.line_and_text().1.to_owned()).collect()
         };
-        Ok(KnownFailures { by_target: spec.targets.iter().map(names).collect() })
+        Ok(spec.targets.iter().map(names).collect())
     }
 }
 

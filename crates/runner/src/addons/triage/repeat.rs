@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_ginkgo::compat::SpecDisposition;
-use multibeam_model::compat::Round;
+use multibeam_ginkgo::disposition::SpecDisposition;
+use multibeam_model::round::Round;
 use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_model::spec_id::SpecId;
 use multibeam_model::spec_text::collapse_white_space;

@@ -1,6 +1,6 @@
 //! Reads the specs and their outcomes from a target's Ginkgo report.
 
-use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_ginkgo::disposition::SpecDisposition;
 use multibeam_ginkgo::render::ReportSource as _;
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_model::spec_id::{SpecId, SpecList};

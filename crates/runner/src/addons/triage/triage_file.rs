@@ -11,7 +11,7 @@ use multibeam_results::problem::{Problem, ProblemKind};
 use multibeam_results::triage::{
     KnownFailureComparison, PassFailTally, TRIAGE_FORMAT, TRIAGE_JSON, Triage, UncheckedSkips,
 };
-use multibeam_results::{Conclusion, RunJson, compat};
+use multibeam_results::{Conclusion, RunJson, stored};
 use multibeam_state::{Activity, FinishingStep, Phase, RunDirOwner, observe_phase};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
@@ -79,7 +79,7 @@ fn read_file(run_dir: &Path) -> Result<Triage, Error> {
     match (serde_json::from_slice(&bytes), serde_json::from_slice::<Triage>(&bytes)) {
         (Ok(TriageHeader { format: TRIAGE_FORMAT, problems }), Ok(mut triage)) => {
             if problems.is_none() {
-                triage.problems = compat::legacy_problems(triage.known_failures.as_ref());
+                triage.problems = stored::legacy_problems(triage.known_failures.as_ref());
             }
             Ok(triage)
         }
@@ -124,7 +124,7 @@ fn save(dir_lock: &RunDirOwner, triage: Triage) -> Result<(), Error> {
         skips_unchecked,
     } = triage;
     let needs_problems_key =
-        !problems.is_empty() || !compat::legacy_problems(known_failures.as_ref()).is_empty();
+        !problems.is_empty() || !stored::legacy_problems(known_failures.as_ref()).is_empty();
     let problems = needs_problems_key.then_some(problems);
     let triage_file = TriageFile {
         format: TRIAGE_FORMAT,

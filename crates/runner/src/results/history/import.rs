@@ -48,8 +48,6 @@ pub enum ImportError {
     Results(#[from] ReadError),
 }
 
-// === impl DurationImport ===
-
 impl DurationImport {
     /// All imported durations as a history.
     pub fn history(&self) -> History {

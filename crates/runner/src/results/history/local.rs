@@ -44,8 +44,6 @@ pub(crate) enum SaveHistoryError {
     Write(#[from] WriteError),
 }
 
-// === impl LocalHistory ===
-
 impl LocalHistory {
     /// The file in a results directory.
     pub(crate) fn new(results_dir: &Path) -> Self {

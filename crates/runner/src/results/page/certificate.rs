@@ -40,15 +40,11 @@ pub(super) fn certification_section(
     }))
 }
 
-/// Verifies another tool's log and JUnit file. Returns the report section, and a description of the list of required
-/// tests that was used.
-pub(super) fn foreign_certification_section(evidence: &Evidence) -> (Certificate, String) {
+/// Verifies another tool's log and JUnit file.
+pub(super) fn foreign_certification_section(evidence: &Evidence) -> Certificate {
     let verification =
         verify_with(evidence, &default_verification_request(), &required_test_lists());
-    (
-        build_certificate(evidence, &verification),
-        verification.describe_test_list().unwrap_or_default(),
-    )
+    build_certificate(evidence, &verification)
 }
 
 /// Whether a conformance test ran. Also true if the JUnit file is unreadable, because the file might list such a test.
@@ -69,6 +65,7 @@ fn build_certificate(evidence: &Evidence, verification: &VerificationReport) -> 
         verification.outcomes.iter().filter_map(problem_from_outcome).collect();
     problems.sort_by_key(|problem| !problem.counts);
     Certificate {
+        test_list: verification.describe_test_list().unwrap_or_default(),
         answer: match verification.verdict {
             Verdict::Verified => ConformanceAnswer::Yes,
             Verdict::CouldNotTell => ConformanceAnswer::Unknown,

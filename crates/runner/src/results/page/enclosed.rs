@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use multibeam_reader::unpack::UnpackedRuns;
-use multibeam_reader::{ReadError, RunLocationKind, RunResults, recorded};
+use multibeam_reader::{ReadError, RunLocationKind, RunResults};
 use multibeam_results::layout::RunDirectory;
 
 use super::run_data;
@@ -17,7 +17,7 @@ use crate::support::error::Error;
 /// # Errors
 /// When that run has no results, or one of several is incomplete. A report of their result files would hide that.
 pub(super) fn render_enclosed_run(path: &Path) -> Result<Option<String>, Error> {
-    let places = match recorded::find(path) {
+    let places = match multibeam_reader::find_with_unfinished(path) {
         Err(ReadError::NoRuns { .. }) => return Ok(None),
         discovered => discovered?.places,
     };

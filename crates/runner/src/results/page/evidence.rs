@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use multibeam_evidence::record::{EVIDENCE_DIR, EvidenceFile, FailedSpecEvidence};
+use multibeam_evidence::record::{EVIDENCE_DIR, Evidence, FailedSpecEvidence};
 use multibeam_report::evidence::TargetEvidence;
 use multibeam_rt::walk::files_below;
 
@@ -36,16 +36,14 @@ pub(super) fn read_failure_evidence(target_dir: &Path) -> TargetEvidence {
             let bytes = read_limited(&target_dir.join(&path), MAX_FILE_BYTES.min(remaining_bytes))
                 .unwrap_or_default();
             remaining_bytes -= bytes.len();
-            match EvidenceFile::read(&bytes) {
+            match Evidence::read(&bytes) {
                 Ok(mut file) => {
-                    file.evidence.cluster.extend(shard.as_ref().map(|shard| format!("-{shard}")));
+                    file.cluster.extend(shard.as_ref().map(|shard| format!("-{shard}")));
                     let directory = path.parent().unwrap_or(&root);
-                    if let Some(spec) =
-                        file.evidence.spec.as_mut().filter(|_| lost_worker_files.is_some())
-                    {
+                    if let Some(spec) = file.spec.as_mut().filter(|_| lost_worker_files.is_some()) {
                         mark_missing(spec, &target_dir.join(directory));
                     }
-                    evidence.add_evidence_file(&directory.to_string_lossy(), file);
+                    evidence.add(&directory.to_string_lossy(), file);
                 }
                 Err(error) => {
                     tracing::warn!(%error, path = %path.display(), "evidence is left out")

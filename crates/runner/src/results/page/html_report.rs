@@ -9,13 +9,12 @@ use multibeam_reader::roster::OmittedSpecs;
 use multibeam_report::causes::{RecognizedCause, group_failures_by_cause};
 use multibeam_report::clusters::ClusterBreakdown;
 use multibeam_report::input::Run;
-use multibeam_report::page::TargetDetails;
 use multibeam_report::reading::Failure;
 use multibeam_results::TargetJson;
 use multibeam_results::layout::RUN_JSON;
 use serde::{Deserialize, Serialize};
 
-use super::run_data::{read_target_report, with_other_attempts};
+use super::run_data::{cluster_breakdowns, read_target_report};
 use crate::results::certification::{CertificationAnswer, read_certification_answers};
 use crate::results::runs::read::RunResults;
 use crate::support::files::read_limited;
@@ -31,13 +30,10 @@ pub struct HtmlReport {
     /// The failures, by the index of their target.
     failures: Vec<Vec<Failure>>,
     /// The specs that did not run, by target index.
-    #[doc(hidden)]
     pub omissions: Vec<OmittedSpecs>,
     /// Results per cluster, for targets with several clusters.
-    #[doc(hidden)]
     pub by_cluster: Vec<ClusterBreakdown>,
     /// Whether each target can be certified; empty if the run neither requests nor qualifies for certification.
-    #[doc(hidden)]
     pub certification: Vec<CertificationAnswer>,
 }
 
@@ -62,13 +58,10 @@ struct Causes {
     causes: Vec<KnownCause>,
 }
 
-// === impl HtmlReport ===
-
 impl HtmlReport {
     /// Extracts the findings from the data that the report was rendered from.
     pub(super) fn new(
         run: Run,
-        details: TargetDetails,
         certification: Vec<CertificationAnswer>,
         html_path: PathBuf,
     ) -> Self {
@@ -79,27 +72,24 @@ impl HtmlReport {
         });
         let (causes, directory) =
             (known_causes.collect(), html_path.parent().unwrap_or(&html_path));
-        let by_cluster =
-            with_other_attempts(run.cluster_breakdowns(), &run.summary, &details, directory);
-        let omissions = details.omissions;
-        let failures = run.targets.into_iter().map(|target| target.reported.failures).collect();
+        let reports = Vec::from_iter(run.targets.iter().map(|target| &target.reported));
+        let by_cluster = cluster_breakdowns(&run.summary, &reports, directory);
+        let (failures, omissions) = run
+            .targets
+            .into_iter()
+            .map(|target| (target.reported.failures, target.omissions))
+            .unzip();
         Self { page: Some(html_path), causes, failures, omissions, by_cluster, certification }
     }
 
     /// Reads the findings from a run's files. An unreadable target report is treated as empty.
     pub(super) fn read(results: &RunResults, html_path: Option<PathBuf>) -> Self {
         let targets = results.summary.targets.iter();
-        let (reports, omissions, further_failures): (Vec<_>, _, _) =
-            targets.map(|target| read_target_report(results, target).unwrap_or_default()).collect();
-        let details = TargetDetails { omissions, further_failures, ..TargetDetails::default() };
-        let by_cluster = ClusterBreakdown::for_run(
-            &results.summary,
-            reports.iter().map(|report| &report.ran[..]),
-        );
-        let failures = reports.into_iter().map(|reported| reported.failures).collect();
+        let (reports, omissions): (Vec<_>, _) =
+            targets.map(|target| read_target_report(results, target).unwrap_or_default()).unzip();
         let by_cluster =
-            with_other_attempts(by_cluster, &results.summary, &details, &results.directory);
-        let omissions = details.omissions;
+            cluster_breakdowns(&results.summary, &Vec::from_iter(&reports), &results.directory);
+        let failures = reports.into_iter().map(|reported| reported.failures).collect();
         let run_json = read_limited(&results.directory.join(RUN_JSON), MAX_SUMMARY_BYTES as usize)
             .unwrap_or_default();
         let Causes { causes } = serde_json::from_slice(&run_json).unwrap_or_default();
@@ -108,7 +98,6 @@ impl HtmlReport {
     }
 
     /// Inserts `causes` and `byCluster` as the first keys of the text of a `run.json`. The rest is unchanged.
-    #[must_use]
     pub fn add_causes_to_run_json(&self, run_json: &str) -> String {
         let multi_cluster =
             Vec::from_iter(self.by_cluster.iter().filter(|target| target.has_several_clusters()));
@@ -128,8 +117,6 @@ impl HtmlReport {
 
     /// Formats a failure's message for the run summary. If no cause is known, appends a line that names the step in
     /// which the spec failed.
-    #[doc(hidden)]
-    #[must_use]
     pub fn failure_message(&self, failure: &Failure) -> String {
         let has_cause = self.causes.iter().any(|cause| cause.specs.contains(&failure.name));
         let prefix = if failure.state == "interrupted" { "" } else { "cause unknown; " };

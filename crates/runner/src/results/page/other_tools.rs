@@ -6,7 +6,6 @@ use multibeam_conformance::input;
 use multibeam_images::upstream_release;
 use multibeam_report::foreign;
 use multibeam_report::input::{Run, Target};
-use multibeam_report::page::TargetDetails;
 
 use super::certificate::foreign_certification_section;
 use crate::results::runs::read::send_reader_warnings;
@@ -18,11 +17,8 @@ use crate::support::notice::Notices;
 ///
 /// # Errors
 /// When there are no results, or they cannot be read.
-pub(super) fn load_report_data(
-    path: &Path,
-    notices: &Notices,
-) -> Result<(Run, TargetDetails), Error> {
-    let foreign::ForeignResults { mut run, directories, warnings, omissions, .. } =
+pub(super) fn load_report_data(path: &Path, notices: &Notices) -> Result<Run, Error> {
+    let foreign::ForeignResults { mut run, directories, warnings, .. } =
         foreign::read(path, now())?;
     send_reader_warnings(&warnings, notices);
     // For the certification section, read the files again as `multibeam verify` does.
@@ -32,7 +28,6 @@ pub(super) fn load_report_data(
         Vec::new()
     };
     let is_unambiguous = all_evidence.len() == 1 && run.targets.len() == 1;
-    let mut required_list_names = Vec::new();
     for (target, directories) in run.targets.iter_mut().zip(directories) {
         let belongs_to_target = |location: &str| {
             is_unambiguous || directories.iter().any(|dir| path.join(dir) == Path::new(location))
@@ -40,22 +35,11 @@ pub(super) fn load_report_data(
         let evidence = all_evidence
             .iter()
             .find(|evidence| evidence.junit.is_some() && belongs_to_target(&evidence.place));
-        let (certificate, list_name) = evidence
-            .filter(|_| has_conformance_tests(target))
-            .map(foreign_certification_section)
-            .unzip();
-        target.certificate = certificate;
-        required_list_names.push(list_name.unwrap_or_default());
+        target.certificate =
+            evidence.filter(|_| has_conformance_tests(target)).map(foreign_certification_section);
         target.tag = target.version.as_deref().and_then(upstream_release);
     }
-    Ok((
-        run,
-        TargetDetails {
-            omissions,
-            required_test_lists: required_list_names,
-            ..TargetDetails::default()
-        },
-    ))
+    Ok(run)
 }
 
 fn has_conformance_tests(target: &Target) -> bool {

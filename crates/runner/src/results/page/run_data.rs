@@ -12,12 +12,12 @@ use multibeam_model::status::{Failure, RunStatus};
 use multibeam_reader::into_run_outcomes;
 use multibeam_reader::plugins::{read_plugin_records, read_tests_and_status};
 use multibeam_reader::roster::OmittedSpecs;
-use multibeam_report::clusters::{ClusterBreakdown, FurtherFailure};
+use multibeam_report::clusters::ClusterBreakdown;
 use multibeam_report::foreign::add_tests;
 use multibeam_report::input::{Commands, Run, Target};
 use multibeam_report::omissions::find_omissions;
-use multibeam_report::page::{TargetDetails, render_report};
-use multibeam_report::reading::{ReportExtras, ReportedResults, read_with_extras};
+use multibeam_report::page::render_report;
+use multibeam_report::reading::{self, ReportedResults};
 use multibeam_results::layout::REPORT_JSON;
 use multibeam_results::summary::RunState;
 use multibeam_results::{RunJson, TargetJson};
@@ -30,13 +30,11 @@ use crate::addons::triage::triage_file;
 use crate::results::runs::paste::{RunAt, format_command, rerun_args};
 use crate::results::runs::read::RunResults;
 use crate::results::runs::summarize::summarize_best_effort;
-use crate::results::runs::timeline;
 use crate::support::error::{Error, ErrorKind};
 
 /// The data from which a run's HTML report is rendered.
 pub(super) struct ReportData {
     pub(super) run: Run,
-    pub(super) details: TargetDetails,
     /// Whether each target can be certified; `None` if no conformance test ran there.
     pub(super) verifications: Vec<Option<VerificationReport>>,
 }
@@ -52,8 +50,7 @@ pub(super) fn load(
 ) -> Result<ReportData, Error> {
     run_results.verify_checksums(|name| !name.starts_with(SNAPSHOTS_DIR))?;
     let suite_summary = run_results.summary.clone();
-    let (run_results, mut targets, mut details) =
-        (run_results.with_plugins(), Vec::new(), TargetDetails::default());
+    let (run_results, mut targets) = (run_results.with_plugins(), Vec::new());
     let mut verifications = Vec::new();
     for (target, without_plugins) in run_results.summary.targets.iter().zip(&suite_summary.targets)
     {
@@ -68,21 +65,14 @@ pub(super) fn load(
             .iter()
             .find(|dir| dir.join(EVIDENCE_DIR).is_dir())
             .unwrap_or(&target_dirs[0]);
-        let (report, omissions, further_failures) = read_target_report(&run_results, target)?;
-        details.omissions.push(omissions);
-        details.further_failures.push(further_failures);
+        let (report, omissions) = read_target_report(&run_results, target)?;
         let (certificate, verification) =
             certification_section(&suite_summary, without_plugins, &run_results.directory)?.unzip();
-        details.required_test_lists.push(
-            verification
-                .as_ref()
-                .and_then(VerificationReport::describe_test_list)
-                .unwrap_or_default(),
-        );
         verifications.push(verification);
         targets.push(Target {
             evidence: read_failure_evidence(target_dir),
             reported: report,
+            omissions,
             certificate,
             tag: version.as_deref().and_then(upstream_release),
             version,
@@ -101,7 +91,7 @@ pub(super) fn load(
         again: spec_command(&rerun_args(&run_results.summary, &run_results.directory)),
         log: spec_command(&["logs", run]),
     };
-    let timeline = timeline::read(&run_results.directory, run);
+    let timeline = multibeam_reader::own::read_timeline(&run_results.directory, run);
     let run = Run {
         summary: run_results.summary,
         timeline,
@@ -109,13 +99,13 @@ pub(super) fn load(
         earlier: earlier_runs,
         commands: Some(commands),
     };
-    Ok(ReportData { run, details, verifications })
+    Ok(ReportData { run, verifications })
 }
 
 /// Renders the HTML report. Users open it after the run, so a run that is still finishing is shown with the final state
 /// from `run.json`.
 pub(super) fn render_html(report_data: &ReportData, directory: &Path, is_running: bool) -> String {
-    let ReportData { run, details, .. } = report_data;
+    let run = &report_data.run;
     let targets = run.summary.targets.iter();
     let plugins =
         targets.map(|target| read_plugin_records(&directory.join(&target.dir)).unwrap_or_default());
@@ -126,22 +116,23 @@ pub(super) fn render_html(report_data: &ReportData, directory: &Path, is_running
         (state, _) => state,
     };
     let summary = summarize_best_effort(&run_results, state, &RunStatus::default());
-    let by_cluster =
-        with_other_attempts(run.cluster_breakdowns(), &run.summary, details, directory);
-    render_report(run, &plugins.collect::<Vec<_>>(), &summary, details, &by_cluster)
+    let reports = Vec::from_iter(run.targets.iter().map(|target| &target.reported));
+    let by_cluster = cluster_breakdowns(&run.summary, &reports, directory);
+    render_report(run, &plugins.collect::<Vec<_>>(), &summary, &by_cluster)
 }
 
 /// A spec is reported only once, but may have failed or skipped itself on several clusters. This counts it for each of
 /// them. The skips of a merged run are left unchanged, because the clusters of the other CI jobs never tried the spec.
-pub(super) fn with_other_attempts(
-    mut targets: Vec<ClusterBreakdown>,
+pub(super) fn cluster_breakdowns(
     summary: &RunJson,
-    details: &TargetDetails,
+    reports: &[&ReportedResults],
     directory: &Path,
 ) -> Vec<ClusterBreakdown> {
-    for (target, failures) in summary.targets.iter().zip(&details.further_failures) {
+    let mut targets =
+        ClusterBreakdown::for_run(summary, reports.iter().map(|report| &report.ran[..]));
+    for (target, report) in summary.targets.iter().zip(reports) {
         if let Some(rows) = targets.iter_mut().find(|rows| rows.target == target.name) {
-            rows.count_further_failures(target, failures);
+            rows.count_further_failures(target, &report.further_failures);
         }
     }
     if !targets.is_empty() && !is_merged(directory) {
@@ -157,19 +148,19 @@ pub(super) fn with_other_attempts(
 pub(super) fn read_target_report(
     run_results: &RunResults,
     target: &TargetJson,
-) -> Result<(ReportedResults, OmittedSpecs, Vec<FurtherFailure>), Error> {
-    let (mut report, extras) = read_suite_report(run_results, target)?;
+) -> Result<(ReportedResults, OmittedSpecs), Error> {
+    let mut report = read_suite_report(run_results, target)?;
     add_tests(
         &mut report,
         read_tests_and_status(&run_results.summary, &run_results.directory.join(&target.dir))?.0,
     );
-    let omissions = find_omissions(&run_results.summary, target, &extras.roster);
-    Ok((report, omissions, extras.further_failures))
+    let omissions = find_omissions(&run_results.summary, target, &report.roster);
+    Ok((report, omissions))
 }
 
 /// The failed suite-level Ginkgo nodes of a target, such as `BeforeSuite`. Empty if the target's report cannot be read.
 pub(crate) fn failed_suite_nodes(run_results: &RunResults, target: &TargetJson) -> Vec<Failure> {
-    let report = read_suite_report(run_results, target).unwrap_or_default().0;
+    let report = read_suite_report(run_results, target).unwrap_or_default();
     let nodes = report
         .failures
         .into_iter()
@@ -190,14 +181,14 @@ pub(crate) fn failed_suite_nodes(run_results: &RunResults, target: &TargetJson) 
 fn read_suite_report(
     run_results: &RunResults,
     target: &TargetJson,
-) -> Result<(ReportedResults, ReportExtras), Error> {
+) -> Result<ReportedResults, Error> {
     let file = match run_results.open_target_file(target, REPORT_JSON) {
         Ok((file, _)) => file,
         // The target's suite never started, so it has no report.
         Err(_) if target.suite.is_none() => return Ok(Default::default()),
         Err(error) => return Err(error.into()),
     };
-    read_with_extras(BufReader::new(file)).map_err(|error| {
+    reading::read(BufReader::new(file)).map_err(|error| {
         let context = format!("in the report of target {}", target.name);
         Error::from_source(ErrorKind::Input, error).with_context(context)
     })

@@ -101,7 +101,6 @@ impl RunAccess {
     }
 
     /// The directory of a run on this machine.
-    #[must_use]
     pub fn directory(&self) -> Option<&RunDirectory> {
         match self {
             Self::Service(_) => None,
@@ -181,7 +180,6 @@ pub(crate) async fn lock_run_for_reading(
 ///
 /// # Errors
 /// When another host may be writing to it. The error names that host.
-#[doc(hidden)]
 pub fn ensure_no_other_host_writes(directory: &RunDirectory) -> Result<(), Error> {
     let Some(host) = other_writing_host(directory) else {
         return Ok(());
@@ -236,7 +234,6 @@ pub async fn wait_while_phase(directory: &RunDirectory, mut condition: impl FnMu
 }
 
 /// The error for a request to a run that is still starting.
-#[must_use]
 pub fn still_starting_error(directory: &RunDirectory) -> Error {
     Error::environment(format!("run {} is starting", directory.name()))
         .hint("try again in a moment")

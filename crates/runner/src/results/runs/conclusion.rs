@@ -15,7 +15,6 @@ use super::access::wait_while_phase;
 use super::fetch::{fetch_all_result_files, fetch_summary, fetch_unchecked_skips};
 use crate::addons::triage::classify::{may_mask_test_main_failure, triage_results};
 use crate::addons::triage::{repeat, triage_file};
-pub use crate::compat::runs_conclusion_names::*;
 use crate::run::request::RunRequest;
 use crate::run::service_retries::ServiceRetries;
 use crate::services::served::RunClient;
@@ -76,7 +75,6 @@ pub async fn fetch_conclusion(client: &RunClient) -> Result<Conclusion, Error> {
 ///
 /// # Errors
 /// When the reports cannot be read, or the file cannot be written.
-#[doc(hidden)]
 pub async fn update_triage_file(
     dir_lock: &RunDirOwner,
     results: &RunResults,
@@ -121,7 +119,6 @@ async fn add_retry_results(
 }
 
 /// Whether a process on this machine is still working on a run.
-#[must_use]
 pub fn is_run_active(directory: &RunDirectory) -> bool {
     observe_phase(directory).is_active()
 }

@@ -1,5 +1,6 @@
 //! Talks to the process of a run on this machine, over its control socket.
 
+use super::access::unreachable_error;
 use std::future::pending;
 use std::time::Duration;
 
@@ -8,8 +9,8 @@ use multibeam_proto::control::control_client::ControlClient;
 use multibeam_results::layout::RunDirectory;
 use multibeam_rt::uds;
 use tokio::time::sleep;
+use tonic::Status;
 use tonic::transport::Channel;
-use tonic::{Code, Status};
 
 use crate::support::error::Error;
 use crate::support::notice::Notices;
@@ -24,19 +25,16 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often to check whether the process is suspended.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Calls the control service. Returns `false` if the process has none, as in earlier releases.
+/// Calls the control service of a run's process.
 pub(super) async fn call_control_service<T, F>(
     directory: &RunDirectory,
     call: impl FnOnce(ControlClient<Channel>) -> F,
-) -> Result<bool, Status>
+) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Status>>,
 {
-    let Ok(channel) = uds::connect(&directory.socket()).await else { return Ok(false) };
-    match call(ControlClient::new(channel)).await {
-        Err(status) if status.code() == Code::Unimplemented => Ok(false),
-        response => response.map(|_| true),
-    }
+    let channel = uds::connect(&directory.socket()).await;
+    Ok(call(ControlClient::new(channel.map_err(|_| unreachable_error(directory))?)).await?)
 }
 
 /// Connects to the process and pings it; `None` if it is not listening, or has just died.
@@ -55,7 +53,7 @@ pub(super) async fn connect(
     let mut client = ControlClient::new(channel.clone());
     tokio::select! {
         response = client.ping(Empty {}) => {
-            Ok(response.err().is_none_or(|status| status.code() == Code::Unimplemented).then_some(channel))
+            Ok(response.is_ok().then_some(channel))
         }
         error = wait_for_suspension(directory) => Err(error),
         error = timeout => Err(error),

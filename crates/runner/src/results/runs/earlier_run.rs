@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use multibeam_ginkgo::argv::quote_meta;
-use multibeam_model::compat::Round;
+use multibeam_model::round::Round;
 use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_reader::own::{self, is_from_other_tool};
@@ -78,18 +78,6 @@ impl Ledger {
             offline.close().await;
         }
     }
-}
-
-/// Returns a run's specification as submitted, with decrypted secrets, and its summary.
-pub(crate) async fn load_spec_and_summary(
-    location: &Location,
-    run: &str,
-    notices: &Notices,
-) -> Result<(RunSpec, RunJson), Error> {
-    let ledger = Ledger::open(location, run, notices).await?;
-    let result = ledger.spec_and_summary().await;
-    ledger.close().await;
-    result
 }
 
 /// The settings and the tests of a run.

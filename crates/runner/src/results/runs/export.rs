@@ -14,7 +14,6 @@ use multibeam_results::{ExportError, TargetJson};
 pub use sonobuoy::{sonobuoy_archive, write_sonobuoy_archive};
 
 use super::read::RunResults;
-pub use crate::compat::runs_export_names::*;
 use crate::support::error::Error;
 use crate::support::files::{
     read_limited, resolve_regular_file, write_creating_dirs, write_error, write_new,

@@ -12,7 +12,7 @@ use multibeam_model::SpecState;
 use multibeam_model::run::RunSpec;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{Chunk, FetchRequest};
-use multibeam_results::layout::{MATRIX_JUNIT, REQUIRED_TESTS, RUN_JSON, SPEC_JSON, TARGET_FILES};
+use multibeam_results::layout::{MATRIX_JUNIT, RUN_JSON, SPEC_JSON, TARGET_FILES};
 use multibeam_results::run_json::{RunJson, RunJsonError};
 use multibeam_results::triage::UncheckedSkips;
 use multibeam_rt::endpoints::Endpoints;
@@ -25,7 +25,6 @@ use super::checksums::remove_regenerated_checksums;
 use super::download::Download;
 use super::masked_failures;
 use super::run_json::{compose_run_summary, write_run_json};
-pub use crate::compat::runs_fetch_names::*;
 use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::WriteError;
@@ -123,9 +122,6 @@ pub(crate) async fn fetch_into_run_dir(
             let path = directory.join(&target.dir).join(file);
             match fetch_to_path(results, run, Some(index), file, &path).await {
                 Err(FetchError::Refused { status, .. }) if is_absent(&status) => {}
-                // An aggregator of an earlier version does not know the file.
-                Err(FetchError::Refused { status, .. })
-                    if file == REQUIRED_TESTS && status.code() == Code::InvalidArgument => {}
                 result => record_error(result),
             }
         }
@@ -292,8 +288,6 @@ struct FileDownload<'a> {
     /// The file's name or destination, for errors.
     path: &'a Path,
 }
-
-// === impl FileDownload ===
 
 impl<'a> FileDownload<'a> {
     /// Requests a file and waits for its first chunk.

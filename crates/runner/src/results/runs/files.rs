@@ -16,7 +16,6 @@ use multibeam_results::context::{CONTEXT_JSON, ClusterFacts, SkipWithReason, Tar
 use tonic::{Code, Status, Streaming};
 
 use super::fetch::fetch_summary;
-pub use crate::compat::runs_files_names::*;
 use crate::run::request::RunRequest;
 use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -100,7 +99,6 @@ fn target_skips(request: Option<&RunRequest>, target: &str) -> Vec<SkipWithReaso
 }
 
 /// Fetches one file, identified by its target's directory name and its path in that directory.
-#[doc(hidden)]
 pub async fn fetch_worker_file(client: &RunClient, dir: &str, path: &str) -> Option<TargetFile> {
     let summary = fetch_summary(&client.results, &client.run).await.ok()?;
     let (index, _) = (0..).zip(&summary.targets).find(|(_, target)| target.dir == dir)?;

@@ -10,11 +10,9 @@ use multibeam_results::expected::ExpectedResults;
 use multibeam_results::layout::RunDirectory;
 use multibeam_state::{RunDirOwner, observe_phase, was_executed_in};
 
-pub use super::compat::without_phase::{Found, look};
 use super::conclusion::conclusion_in;
 use super::paste::{RunAt, format_command};
 use super::summarize::summarize_directory;
-pub use crate::compat::runs_find_names::*;
 use crate::run::request::RunRequest;
 use crate::services::run_directory::{self, DirectoryIdentity};
 use crate::support::error::Error;
@@ -105,7 +103,6 @@ fn resolved(path: &Path) -> PathBuf {
 }
 
 /// Tells the user if the newest run failed to start. Commands call this when they use an earlier run instead.
-#[doc(hidden)]
 pub fn notify_if_newest_not_started(results_dir: &Path, notices: &Notices) {
     if let Some(run) = own::all_run_directories(results_dir).last()
         && let Some(reason @ NoResultsReason::NotStarted(_)) = own::no_results_reason(run)
@@ -116,7 +113,6 @@ pub fn notify_if_newest_not_started(results_dir: &Path, notices: &Notices) {
 
 /// Marks a detached run as not started after its background process has exited. Only the record of its expected targets
 /// is kept.
-#[doc(hidden)]
 pub fn mark_not_started(directory: &RunDirectory) {
     if let Ok(Some(owner)) = RunDirOwner::try_claim(directory) {
         run_directory::record_failed_start(
@@ -201,8 +197,6 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
 
 /// Whether `run` names results that have no ledger readable by this user: a merged run, a CI artifact, or another
 /// tool's files.
-#[doc(hidden)]
-#[must_use]
 pub fn has_results_without_ledger(location: &Location, run: Option<&str>) -> bool {
     let is_path = run.is_some_and(|run| Path::new(run).exists());
     match find_run_directory(location.results_dir(), run) {

@@ -13,7 +13,6 @@ use multibeam_rt::endpoints::Endpoints;
 use serde::{Serialize, Serializer};
 
 use super::summarize::summarize_directory;
-pub use crate::compat::runs_list_names::*;
 use crate::services::connect;
 use crate::support::error::Error;
 use crate::support::location::Location;
@@ -21,7 +20,6 @@ use crate::support::notice::Notices;
 
 /// One run in the `--json` output of the run list.
 #[derive(Debug, Serialize)]
-#[serde(rename = "Row")]
 pub struct RunListRow {
     /// The id of the run.
     pub run: String,
@@ -35,16 +33,6 @@ pub struct RunListRow {
     /// The run that this one is queued behind.
     #[serde(rename = "waitsFor")]
     pub waits_for: Option<String>,
-    /// The status of the run, if it was available when listing.
-    #[serde(skip)]
-    pub status: Option<RunStatus>,
-}
-
-impl RunListRow {
-    /// Whether the run is queued or in progress.
-    pub fn is_under_way(&self) -> bool {
-        !matches!(self.state, "ended" | "left" | "unknown")
-    }
 }
 
 fn serialize_verdict<S: Serializer>(
@@ -55,7 +43,6 @@ fn serialize_verdict<S: Serializer>(
 }
 
 /// A run in the list.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct RunListEntry {
     /// The run's summary. For a run on a coordinator service, it has only the state and the verdict.
@@ -68,9 +55,7 @@ impl From<RunListEntry> for RunListRow {
     fn from(RunListEntry { summary, queued_behind }: RunListEntry) -> Self {
         let (state, verdict) = (summary.state_for_runs_json(), summary.verdict);
         let (run, name) = (summary.status.run.clone(), summary.status.name.clone());
-        let has_ended = state == RunState::Ended.as_str() && !summary.targets.is_empty();
-        let status = has_ended.then(|| summary.status.into_owned());
-        Self { run, name, state, verdict, waits_for: queued_behind, status }
+        Self { run, name, state, verdict, waits_for: queued_behind }
     }
 }
 
@@ -78,23 +63,6 @@ impl From<RunListEntry> for RunListRow {
 ///
 /// # Errors
 /// When the request to the coordinator fails.
-pub async fn list(location: &Location, notices: &Notices) -> Result<Vec<RunListRow>, Error> {
-    Ok(list_run_summaries(location, notices).await?.into_iter().map(RunListRow::from).collect())
-}
-
-/// All runs of a coordinator, the oldest first.
-///
-/// # Errors
-/// When the request to the coordinator fails.
-pub async fn list_remote_runs(channel: Endpoints) -> Result<Vec<RunListRow>, Error> {
-    Ok(list_remote_run_summaries(channel).await?.into_iter().map(RunListRow::from).collect())
-}
-
-/// Like [`list`], but with each run's summary.
-///
-/// # Errors
-/// When the request to the coordinator fails.
-#[doc(hidden)]
 pub async fn list_run_summaries(
     location: &Location,
     notices: &Notices,
@@ -105,11 +73,10 @@ pub async fn list_run_summaries(
     list_remote_run_summaries(connect::coordinators(endpoint, &location.tls, notices).await?).await
 }
 
-/// Like [`list_remote_runs`], but with each run's summary.
+/// All runs of a coordinator, the oldest first.
 ///
 /// # Errors
 /// When the request to the coordinator fails.
-#[doc(hidden)]
 pub async fn list_remote_run_summaries(channel: Endpoints) -> Result<Vec<RunListEntry>, Error> {
     let runs = CoordinatorClient::new(channel).list_runs(ListRunsRequest {}).await?;
     let cancelled = CancelledRuns::read(runs.metadata());

@@ -15,7 +15,6 @@ use multibeam_results::layout::REPORT_JSON;
 use serde_json::value::RawValue;
 
 use super::read::read_named_run;
-pub use crate::compat::runs_log_names::*;
 use crate::support::clock::now;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
@@ -30,7 +29,6 @@ pub fn parse_header_state(line: &str, target: &str) -> Option<SpecState> {
 }
 
 /// Selects the specs to show in a log.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct SpecLogFilter<'a> {
     /// Only the specs of this target.
@@ -45,7 +43,6 @@ pub struct SpecLogFilter<'a> {
 ///
 /// # Errors
 /// When the results cannot be read, or lack the target.
-#[doc(hidden)]
 pub fn rebuild_log_from_files(
     results_dir: &Path,
     run: Option<&str>,

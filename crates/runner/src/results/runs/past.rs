@@ -9,7 +9,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 pub(crate) use grid_support::read_known_failures_text;
-#[doc(hidden)]
 pub use grid_support::select_runs_named;
 pub use grid_support::{
     ensure_filter_matches, read_known_failures, report_url_for_test, warn_about_unused_notes,
@@ -20,7 +19,6 @@ pub use remote::fetch_test_history;
 pub use report_links::ReportLinks;
 
 use super::read::send_reader_warnings;
-pub use crate::compat::runs_past_names::*;
 use crate::support::clock::now;
 use crate::support::error::Error;
 use crate::support::notice::Notices;

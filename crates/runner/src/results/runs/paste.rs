@@ -6,7 +6,6 @@ use multibeam_results::RunJson;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_text::shell::{flag_with_value, quote_word};
 
-pub use crate::compat::runs_paste_names::*;
 use crate::support::location::Location;
 
 /// Where a command finds a run.
@@ -20,7 +19,6 @@ pub enum RunAt<'a> {
 
 impl<'a> RunAt<'a> {
     /// The coordinator of `location` if it has an endpoint, or else its results directory.
-    #[must_use]
     pub fn from_location(location: &'a Location) -> Self {
         match location.endpoint {
             Some(_) => Self::There(location),
@@ -100,8 +98,6 @@ fn shell_command(args: &[&str]) -> String {
 
 /// The arguments that rerun the failures of the run in `directory`. A merged run stores no settings, so a `FILE`
 /// placeholder is added: a kubeconfig for Kubernetes' suite, or a run file for any other suite.
-#[doc(hidden)]
-#[must_use]
 pub fn rerun_args<'a>(run: &'a RunJson, directory: &Path) -> Vec<&'a str> {
     let mut args = vec!["run", "--rerun-failed", &run.run];
     if directory.join(multibeam_shards::MERGED_JSON).exists() {

@@ -3,12 +3,10 @@
 use std::path::Path;
 
 pub use multibeam_reader::RunResults;
-#[doc(hidden)]
 pub use multibeam_reader::checksums::Checksums;
 use multibeam_reader::own::is_from_other_tool;
 use multibeam_reader::{Run, TargetRunStatus, Warning};
 
-pub use crate::compat::runs_read_names::*;
 use crate::support::clock::now;
 use crate::support::error::{Error, format_error_chain};
 use crate::support::notice::Notices;

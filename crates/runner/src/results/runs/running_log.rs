@@ -9,7 +9,7 @@ use multibeam_pages::short_duration;
 use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_proto::progress::{AskRequest, Report};
 use multibeam_rt::clock::wall_ns;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::log::{INDENT, SpecLogFilter};
 use super::status::fetch_current_status;
@@ -48,7 +48,6 @@ impl RunningSpecs {
     }
 
     /// The number of selected running specs.
-    #[must_use]
     pub fn count(&self) -> usize {
         self.specs.len()
     }
@@ -82,11 +81,6 @@ impl RunningSpecs {
             Vec::from_iter(cluster.map(|cluster| format!("on cluster {}", cluster.name)));
         match report {
             Ok(report) => body.extend(progress_report_lines(&report)),
-            Err(error) if matches!(error.code(), Code::Unimplemented | Code::PermissionDenied) => {
-                body.push(
-                    "no step or output: the coordinator is too old to ask for them".to_owned(),
-                );
-            }
             Err(error) => body.push(format!("no step or output: {}", error.message())),
         }
         let wait_reason = Some(self.status.wait_reason(spec.process))

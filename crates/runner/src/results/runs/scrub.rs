@@ -12,7 +12,6 @@ use multibeam_state::RunDirOwner;
 
 use super::checksums::write_with_checksum;
 use super::find::read_summary;
-pub use crate::compat::runs_scrub_names::*;
 use crate::services::run_directory::make_hidden_dir_private;
 use crate::support::error::Error;
 use crate::support::files::{read_limited, write_file};

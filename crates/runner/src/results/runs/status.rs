@@ -24,7 +24,6 @@ use super::fetch::{fetch_all_result_files, fetch_summary};
 use super::find::find_run_directory;
 use super::stored::OfflineLedger;
 use super::summarize::{summarize_directory, summarize_results};
-pub use crate::compat::runs_status_names::*;
 use crate::results::certification;
 use crate::services::served::RunClient;
 use crate::setup::suites::required::required_test_lists;
@@ -87,7 +86,6 @@ async fn is_certifiable(client: &RunClient) -> Result<bool, Error> {
 ///
 /// # Errors
 /// When its coordinator does not answer, or its files cannot be read.
-#[doc(hidden)]
 pub async fn current_summary(
     access: RunAccess,
     notices: &Notices,
@@ -126,7 +124,6 @@ pub async fn current_summary(
 ///
 /// # Errors
 /// When there is no such run, or its files are damaged.
-#[doc(hidden)]
 pub async fn job_summary(
     results_dir: &Path,
     run: Option<&str>,

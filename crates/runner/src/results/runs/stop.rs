@@ -4,7 +4,6 @@ use multibeam_proto::control::{CancelRequest, Empty};
 use multibeam_results::layout::RunDirectory;
 
 use super::access::{RunAccess, ensure_no_other_host_writes};
-use super::compat::legacy_process;
 use super::control_socket::call_control_service;
 use crate::services::limitations::ServiceLimitation;
 use crate::support::error::Error;
@@ -26,13 +25,7 @@ pub async fn stop(
             RunAccess::Starting(run)
             | RunAccess::Running(run, _)
             | RunAccess::Finishing(run, _) => {
-                if !call_control_service(&run, |mut control_client| async move {
-                    control_client.stop(Empty {}).await
-                })
-                .await?
-                {
-                    legacy_process::stop(&run).await?;
-                }
+                call_control_service(&run, async |mut client| client.stop(Empty {}).await).await?;
                 Ok(run.name())
             }
             RunAccess::Idle(run) => Err(not_running_error(&run)),
@@ -42,7 +35,6 @@ pub async fn stop(
 }
 
 /// The result of a cancel request.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct CancelOutcome {
     /// The id of the run.
@@ -55,7 +47,6 @@ pub struct CancelOutcome {
 ///
 /// # Errors
 /// When the run is not running, or cannot be reached.
-#[doc(hidden)]
 pub async fn cancel_run(
     access: RunAccess,
     requester: &str,
@@ -63,25 +54,20 @@ pub async fn cancel_run(
     notices: &Notices,
 ) -> Result<CancelOutcome, Error> {
     let cancel = |access: RunAccess| async move {
-        let mut client = match &access {
-            RunAccess::Service(client) => client.clone(),
+        match access {
+            RunAccess::Service(mut client) => {
+                let has_ended = client.cancel_as(requester.to_owned(), force).await?.has_ended;
+                Ok(CancelOutcome { run: client.run, has_ended })
+            }
             RunAccess::Starting(run)
             | RunAccess::Running(run, _)
             | RunAccess::Finishing(run, _) => {
                 let request = CancelRequest { by: requester.to_owned(), force };
-                if call_control_service(run, |mut control_client| async move {
-                    control_client.cancel(request).await
-                })
-                .await?
-                {
-                    return Ok(CancelOutcome { run: run.name(), has_ended: false });
-                }
-                legacy_process::coordinator_for_cancel(access)?
+                call_control_service(&run, async |mut client| client.cancel(request).await).await?;
+                Ok(CancelOutcome { run: run.name(), has_ended: false })
             }
-            RunAccess::Idle(run) => return Err(not_running_error(run)),
-        };
-        let has_ended = client.cancel_as(requester.to_owned(), force).await?.has_ended;
-        Ok(CancelOutcome { run: client.run, has_ended })
+            RunAccess::Idle(run) => Err(not_running_error(&run)),
+        }
     };
     access.retry_on_phase_change(notices, cancel).await
 }

@@ -33,7 +33,6 @@ use super::fetch::{self, FetchError, fetch_into_run_dir};
 use super::find::require_ledger;
 use super::run_json::compose_run_summary;
 use crate::addons::triage;
-pub use crate::compat::runs_stored_names::*;
 use crate::services::disk::DiskStallMonitor;
 use crate::services::roles;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -76,7 +75,6 @@ impl OfflineLedger {
     ///
     /// # Errors
     /// When the run is in progress, or the ledger is damaged or does not contain the run.
-    #[doc(hidden)]
     pub async fn wait_and_open(directory: &RunDirectory, notices: &Notices) -> Result<Self, Error> {
         Self::open_with_lock(&lock_run_for_reading(directory, notices).await?, notices).await
     }
@@ -85,7 +83,6 @@ impl OfflineLedger {
     ///
     /// # Errors
     /// When the ledger is damaged, or does not contain the run.
-    #[doc(hidden)]
     pub async fn open_with_lock(dir_lock: &RunDirOwner, notices: &Notices) -> Result<Self, Error> {
         let directory = dir_lock.directory();
         require_ledger(directory)?;

@@ -63,7 +63,6 @@ fn with_suite_nodes(results: &RunResults, live_status: &RunStatus) -> RunStatus 
 }
 
 /// Like [`summarize_results`], but never fails: a run whose conclusion cannot be read counts as not passed.
-#[must_use]
 pub fn summarize_best_effort(
     results: &RunResults,
     state: RunState,
@@ -76,7 +75,6 @@ pub fn summarize_best_effort(
 
 /// Summarizes any run from its files alone. The run's database is not opened, so this does not block a concurrent
 /// resume.
-#[must_use]
 pub fn summarize_directory(directory: &RunDirectory) -> Summary<'static> {
     if let Some(results) =
         RunResults::try_in_directory(directory.path()).map(RunResults::with_plugins)

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use multibeam_model::timeline::Timeline;
 use multibeam_proto::coordinator::v1::ReadTimelineRequest;
-pub use multibeam_reader::own::read_timeline as read;
 use multibeam_results::layout::TIMELINE;
 
 use crate::services::served::RunClient;
@@ -36,7 +35,7 @@ async fn fetch_and_merge(client: &RunClient, directory: &Path) -> Result<(), Err
     if fetched == Timeline::default() {
         return Ok(());
     }
-    let mut timeline = read(directory, &client.run);
+    let mut timeline = multibeam_reader::own::read_timeline(directory, &client.run);
     timeline.add(fetched);
     let json = serde_json::to_vec(&timeline).or_fail(ErrorKind::Environment)?;
     write_creating_dirs(&directory.join(TIMELINE), |out| Ok(out.write_all(&json)?))

@@ -15,7 +15,6 @@ use multibeam_state::{Activity, Phase, RunDirOwner};
 
 use super::access::{RunAccess, lock_run_directory, lock_run_for_reading, still_starting_error};
 use super::checksums::clear_checksums_and_error_marker;
-use super::compat::legacy_process;
 use super::conclusion::update_triage_file;
 use super::control_socket::call_control_service;
 use super::destination::Destination;
@@ -85,16 +84,8 @@ impl ResultsWriter<'_> {
                     };
                     self.fetch_result_files(&client, &dir_lock).await
                 }
-                (RunAccess::Running(run, client), None) => {
-                    if self.request_write(&run).await? {
-                        read_result_files(&run)
-                    } else {
-                        self.fetch_result_files(&client, &legacy_process::unlocked_owner(&run)?)
-                            .await
-                    }
-                }
-                (RunAccess::Finishing(run, _), None) => {
-                    self.request_write(&run).await.and_then(|_| read_result_files(&run))
+                (RunAccess::Running(run, _) | RunAccess::Finishing(run, _), None) => {
+                    self.request_write(&run).await.and_then(|()| read_result_files(&run))
                 }
                 (RunAccess::Finishing(run, _), Some(destination)) => {
                     self.copy(&run, destination).await
@@ -127,14 +118,7 @@ impl ResultsWriter<'_> {
         let write = |access| async move {
             match access {
                 RunAccess::Starting(_) => Err(still_starting_error(run)),
-                RunAccess::Running(..) | RunAccess::Finishing(..)
-                    if self.request_write(run).await? =>
-                {
-                    Ok(())
-                }
-                RunAccess::Running(..) | RunAccess::Finishing(..) => {
-                    page::rewrite_html_report(&legacy_process::unlocked_owner(run)?)
-                }
+                RunAccess::Running(..) | RunAccess::Finishing(..) => self.request_write(run).await,
                 RunAccess::Service(_) | RunAccess::Idle(_) => {
                     page::rewrite_html_report(&lock_run_directory(run, notices).await?)
                 }
@@ -147,13 +131,13 @@ impl ResultsWriter<'_> {
         Ok(run.path().join(HTML_REPORT))
     }
 
-    /// Asks the run's process to write its files. Returns `false` if that process is from an older release that does
-    /// not accept such requests.
-    async fn request_write(self, run: &RunDirectory) -> Result<bool, Error> {
-        let response = call_control_service(run, |mut control_client| async move {
-            control_client.write(Empty {}).await
-        });
-        Ok(self.notices.with_progress("waiting for the run to write its files", response).await?)
+    /// Asks the run's process to write its files.
+    async fn request_write(self, run: &RunDirectory) -> Result<(), Error> {
+        let response = call_control_service(run, async |mut client| client.write(Empty {}).await);
+        self.notices
+            .with_progress("waiting for the run to write its files", response)
+            .await
+            .map(drop)
     }
 
     /// Gets the files from a coordinator.

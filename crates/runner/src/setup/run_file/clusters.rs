@@ -10,7 +10,6 @@ use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_runfile::MAX_RUN_OR_CLUSTER_NAME;
 
 use super::load::LoadedRunFile;
-pub use crate::compat::run_file_clusters_names::*;
 use crate::support::error::Error;
 use crate::support::files::resolve_regular_file;
 use crate::support::notice::Notices;

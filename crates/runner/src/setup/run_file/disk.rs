@@ -12,7 +12,6 @@ use multibeam_worker::discover::inspect_blocking;
 
 use super::findings::diagnostic_from_text;
 use super::paths::resolve_path;
-pub use crate::compat::run_file_disk_names::*;
 use crate::support::error::Error;
 use crate::support::files::{MAX_TEXT, read_limited};
 
@@ -211,7 +210,7 @@ users:
              targets:\n- name: t\n  clusters:\n{}",
             clusters.replace("- ", "  - ")
         );
-        let file = multibeam_runfile::examine("run.yaml", text.as_bytes(), None);
+        let file = multibeam_runfile::read("run.yaml", text.as_bytes(), None);
         assert!(file.run.is_some(), "{}", file.found);
         let findings = check_paths(&file.mentions, scratch.path(), path_checks).into_iter();
         let directory = scratch.path().to_string_lossy().into_owned();

@@ -3,7 +3,6 @@
 use multibeam_runfile::{Code, Diagnostic, Diagnostics, Severity, SourcePosition};
 use multibeam_text::sanitize_line;
 
-pub use crate::compat::run_file_findings_names::*;
 use crate::support::error::{Error, Findings};
 use crate::support::notice::{Notice, Notices};
 

@@ -96,8 +96,6 @@ struct Line {
     text: String,
 }
 
-// === impl RunFromFlags ===
-
 impl RunFromFlags {
     /// Groups the clusters into targets. Clusters with the same version share a target.
     pub(crate) fn clusters_by_target(&self) -> BTreeMap<String, Vec<&ClusterEntry>> {
@@ -273,8 +271,6 @@ impl RunFromFlags {
     }
 }
 
-// === impl GeneratedFile ===
-
 impl GeneratedFile {
     fn add(&mut self, flag: impl Into<String>, text: impl Into<String>) {
         self.lines.push(Line { flag: flag.into(), text: text.into() });
@@ -375,7 +371,7 @@ mod tests {
 
     fn read(flags: &RunFromFlags, mode: Option<Mode>) -> multibeam_runfile::RunFile {
         let text = flags.generate_run_file().text();
-        multibeam_runfile::parse_with_mode("flags", &text, mode)
+        multibeam_runfile::parse_bytes("flags", text.as_bytes(), mode)
             .unwrap_or_else(|diagnostics| panic!("{diagnostics}\n{text}"))
             .run
     }

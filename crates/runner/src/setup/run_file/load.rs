@@ -7,7 +7,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_results::context::SkipWithReason;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
 use multibeam_runfile::{
-    Code, Coverage, Diagnostics, Mode, PluginList, ResourceMention, RunFile, RunFileContents,
+    Code, Coverage, Diagnostics, Mode, PluginList, ResourceMention, RunFile, RunFileAnalysis,
     Severity,
 };
 
@@ -16,7 +16,6 @@ use super::findings::require_valid;
 use super::paths::resolve_path;
 use super::single_target::SingleTarget;
 use super::spec::run_spec;
-pub use crate::compat::run_file_load_names::*;
 use crate::run::options::RunOptions;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::read_start;
@@ -64,8 +63,6 @@ pub struct TargetRelease {
     /// The registry or absolute path with the conformance image; `None` for the official registry.
     pub registry: Option<String>,
 }
-
-// === impl LoadedRunFile ===
 
 impl LoadedRunFile {
     /// The results directory from `location` if it sets one, or else from the run file.
@@ -123,7 +120,7 @@ pub(crate) fn load_single_target(
 ) -> Result<LoadedRunFile, Error> {
     let SourceFile { name, bytes, directory } = SourceFile::read(path)?;
     let mut contents = parse_contents(&name, &bytes, mode, path_checks);
-    let all_targets = contents.analysis.run.iter().flat_map(target_names).collect();
+    let all_targets = contents.run.iter().flat_map(target_names).collect();
     single_target.retain_only_target(&mut contents)?;
     let (run_file, diagnostics) = validate_contents(contents, name, &directory, path_checks);
     Ok(LoadedRunFile { all_targets, ..require_valid(run_file, diagnostics, notices)? })
@@ -153,7 +150,7 @@ fn parse_contents(
     bytes: &[u8],
     mode: Option<Mode>,
     path_checks: PathChecks,
-) -> RunFileContents {
+) -> RunFileAnalysis {
     if path_checks.suites || path_checks.kubeconfigs {
         multibeam_runfile::read(name, bytes, mode)
     } else {
@@ -162,27 +159,27 @@ fn parse_contents(
 }
 
 /// Checks the option values and the paths of a parsed run file, and adds the resulting diagnostics to the parser's own
-/// (`analysis.found`). Builds the [`LoadedRunFile`] if there is no error.
+/// (`found`). Builds the [`LoadedRunFile`] if there is no error.
 fn validate_contents(
-    contents: RunFileContents,
+    contents: RunFileAnalysis,
     name: String,
     directory: &Path,
     path_checks: PathChecks,
 ) -> (Option<LoadedRunFile>, Diagnostics) {
-    let RunFileContents { analysis, mut plugins, skips, top_level_scalars: scalars } = contents;
+    let RunFileAnalysis { run, found, mentions, mut plugins, skips, top_level_scalars: scalars } =
+        contents;
     let to_skips = |skips: Vec<[String; 2]>| {
         skips.into_iter().map(|[pattern, reason]| SkipWithReason { pattern, reason }).collect()
     };
     for entry in &mut plugins.entries {
         entry.path = resolve_path(directory, &entry.path).to_string_lossy().into_owned();
     }
-    let mentions = analysis.mentions;
     // Pods have the suite in their image.
-    let in_pods = analysis.run.as_ref().is_some_and(|file| file.pods.is_some());
+    let in_pods = run.as_ref().is_some_and(|file| file.pods.is_some());
     let path_checks = PathChecks { suites: path_checks.suites && !in_pods, ..path_checks };
     // The run file parser checks only the types of option values.
     let invalid_options =
-        scalars.iter().filter(|_| analysis.run.is_some()).filter_map(|(key, value, position)| {
+        scalars.iter().filter(|_| run.is_some()).filter_map(|(key, value, position)| {
             let error = RunOptions::from_entries([(key.clone(), value.clone())]).err()?;
             Some(position.finding(
                 Severity::Error,
@@ -191,11 +188,11 @@ fn validate_contents(
                 None,
             ))
         });
-    let diagnostics = analysis.found.merged_with(
+    let diagnostics = found.merged_with(
         invalid_options.chain(disk::check_paths(&mentions, directory, path_checks)).collect(),
     );
     let options = RunOptions::from_entries(scalars.into_iter().map(|(key, value, _)| (key, value)));
-    let valid = analysis.run.filter(|_| !diagnostics.has_errors());
+    let valid = run.filter(|_| !diagnostics.has_errors());
     let run_file = valid.map(|file| LoadedRunFile {
         run: run_spec(&file, directory),
         releases: target_releases(&file, directory),
@@ -238,8 +235,6 @@ fn target_releases(file: &RunFile, directory: &Path) -> Vec<TargetRelease> {
     });
     target_releases.collect()
 }
-
-// === impl SourceFile ===
 
 impl SourceFile {
     /// Wraps a generated run file. Its relative paths are resolved as if it were stored at `name`.

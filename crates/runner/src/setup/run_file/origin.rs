@@ -7,7 +7,6 @@ use multibeam_runfile::{
 
 use super::findings::diagnostic_from_text;
 use super::load::LoadedRunFile;
-pub use crate::compat::run_file_origin_names::*;
 use crate::support::error::{Error, Findings};
 use crate::support::notice::{Notice, Notices};
 
@@ -22,8 +21,6 @@ pub enum RunOrigin<'a> {
 
 /// A finding, and its position in the run file if there is one.
 type Finding<'a> = (Option<&'a SourcePosition>, String);
-
-// === impl RunOrigin ===
 
 impl<'a> RunOrigin<'a> {
     /// The position of a cluster's kubeconfig.

@@ -1,6 +1,6 @@
 //! Narrows a run file to one target (`--target`), for a CI matrix job that has only that target's cluster and suite.
 
-use multibeam_runfile::{Cluster, MentionedResource, RunFile, RunFileContents};
+use multibeam_runfile::{Cluster, MentionedResource, RunFile, RunFileAnalysis};
 
 use super::clusters::{ClusterSelection, resolve_cluster_flags};
 use crate::setup::suites::selection::kubeconfig_path;
@@ -20,8 +20,8 @@ impl SingleTarget {
     ///
     /// # Errors
     /// When the file has no such target, or a kubeconfig cannot be used.
-    pub(super) fn retain_only_target(&self, contents: &mut RunFileContents) -> Result<(), Error> {
-        let Some(RunFile { targets, coverage, .. }) = &mut contents.analysis.run else {
+    pub(super) fn retain_only_target(&self, contents: &mut RunFileAnalysis) -> Result<(), Error> {
+        let Some(RunFile { targets, coverage, .. }) = &mut contents.run else {
             return Ok(());
         };
         let Some(index) = targets.iter().position(|target| target.name == self.target) else {
@@ -47,7 +47,7 @@ impl SingleTarget {
                 .hint("give as many kubeconfigs as the run file has clusters"));
             }
         }
-        contents.analysis.mentions.retain(|mention| match &mention.what {
+        contents.mentions.retain(|mention| match &mention.what {
             MentionedResource::Binary { target: name, .. }
             | MentionedResource::Release { target: name, .. } => *name == target.name,
             MentionedResource::Digest { path, sha256 } => {

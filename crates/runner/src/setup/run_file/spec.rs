@@ -50,6 +50,7 @@ pub(super) fn run_spec(file: &RunFile, directory: &Path) -> RunSpec {
         matrix_junit: file.results.matrix_junit,
         pods: file.pods.as_ref().map(|pods| pod_spec(pods, directory)),
         disruptive_specs: DisruptiveSpecs::IfFiltered,
+        known_failures: Vec::new(),
     }
 }
 

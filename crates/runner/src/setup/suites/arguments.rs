@@ -7,7 +7,6 @@ use multibeam_ginkgo::argv::given::{
     parse_go_duration, replace_values, take_flag_values, take_switch,
 };
 
-pub use crate::compat::suites_arguments_names::*;
 use crate::support::error::Error;
 
 /// The settings in the arguments of a suite.

@@ -5,7 +5,6 @@ use std::path::Path;
 use multibeam_text::sanitize_line;
 
 use super::images::list_suite_images;
-pub use crate::compat::suites_conformance_names::*;
 use crate::support::error::Error;
 
 /// The short names of the conformance images: `registry.k8s.io/e2e-test-images/agnhost:2.66.1` is `agnhost`.

@@ -13,7 +13,6 @@ use multibeam_worker::discover::Discovery;
 use multibeam_worker::suite::process::GuardProgram;
 
 use super::cache;
-pub use crate::compat::suites_discovery_names::*;
 use crate::setup::run_file::origin::RunOrigin;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;

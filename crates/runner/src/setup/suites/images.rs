@@ -4,20 +4,19 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::MinorRelease;
-use multibeam_images::internal::{
-    OFFICIAL_REGISTRY, binaries_dir, conformance_image_name, conformance_image_tag,
-    fetch_current_suite, suite_image_name,
-};
 use multibeam_images::{
     ImageError, RegistryAccess, SuiteFetchProgress, SuiteFiles, SuiteSource, must_not_be_mirrored,
     upstream_release,
+};
+use multibeam_images::{
+    OFFICIAL_REGISTRY, binaries_dir, conformance_image_name, conformance_image_tag,
+    fetch_current_suite, suite_image_name,
 };
 use multibeam_text::format_byte_size;
 use multibeam_text::sanitize_line;
 
 use super::query::query_suite;
 use super::{cache, required};
-pub use crate::compat::suites_images_names::*;
 use crate::support::error::Error;
 use crate::support::notice::{Notice, Notices};
 
@@ -107,7 +106,6 @@ pub(crate) fn is_official_suite(files: &SuiteFiles, release: &str) -> bool {
 }
 
 /// A suite binary and the conformance image that contains it, for commands that list or copy images.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct SuiteWithOrigin {
     /// The path of the suite binary.

@@ -11,7 +11,6 @@ use super::conformance::conformance_images;
 use super::images::{download_suite, suite_source};
 use super::release_choice::choose_suite_release;
 use super::releases::fetch_release_suites;
-pub use crate::compat::suites_pulls_names::*;
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::support::error::Error;
 use crate::support::files::read_text;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use multibeam_images::SuiteSource;
-use multibeam_images::internal::fallback_patch_release;
+use multibeam_images::fallback_patch_release;
 use multibeam_text::version::ClusterVersion;
 
 use super::cache;

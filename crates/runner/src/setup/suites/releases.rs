@@ -10,8 +10,6 @@ use multibeam_model::run::{PodSpec, RunSpec, SuiteSpec};
 use super::images::{
     download_suite, is_official_suite, query_suite_release, registry_from_env, suite_source,
 };
-pub use crate::compat::of_suites;
-pub use crate::compat::suites_releases_names::*;
 use crate::setup::run_file::load::{LoadedRunFile, TargetRelease};
 use crate::support::error::Error;
 use crate::support::notice::Notices;

@@ -9,7 +9,6 @@ use multibeam_model::run::RunSpec;
 use multibeam_text::count;
 
 use super::query::query_suite_with_env;
-pub use crate::compat::suites_repo_list_names::*;
 use crate::support::error::Error;
 use crate::support::files::read_text;
 use crate::support::notice::Notices;

@@ -13,7 +13,6 @@ use multibeam_text::count;
 
 use super::cache;
 use super::query::query_suite;
-pub use crate::compat::suites_required_names::*;
 use crate::support::files::write_creating_dirs;
 use crate::support::notice::Notices;
 

@@ -363,8 +363,6 @@ impl World {
         }
     }
 
-    // === messages ===
-
     /// Sends a process event from a worker to its coordinator. Events arrive in order.
     pub(crate) fn report_event(
         &mut self,

@@ -3,6 +3,7 @@
 //! Kubernetes' suite deletes a spec's namespace just before it reports the spec's result, and the namespace controller
 //! waits for 5 s before it deletes the pods. The pods' logs must be read in that window.
 
+use multibeam_model::secrets::{mask_object, mask_text};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -13,16 +14,14 @@ use multibeam_evidence::objects::{
     unmet_requirements_in_pods,
 };
 use multibeam_evidence::obstacle::obstacles;
-use multibeam_evidence::record::{
-    EVIDENCE_FILE, Evidence, EvidenceFile, FailedSpecEvidence, IncidentKind,
-};
+use multibeam_evidence::record::{EVIDENCE_FILE, Evidence, FailedSpecEvidence, IncidentKind};
 use multibeam_evidence::snapshot::{LogSource, Snapshot};
 use multibeam_evidence::store::SYSTEM_NAMESPACE;
 use multibeam_kubernetes::ClusterError;
 use multibeam_kubernetes::checkup::{
     add_mutation_sources, read_namespace_objects, timestamp_seconds_ago,
 };
-use multibeam_kubernetes::inspect::{LogOptions, mask_object, mask_text, node_log, pod_log};
+use multibeam_kubernetes::inspect::{LogOptions, node_log, pod_log};
 use multibeam_probe::needs::{OWN_PODS_NEED_ID, UnmetNeed};
 use serde_json::{Value, json};
 use tokio::sync::watch::Receiver;
@@ -94,13 +93,13 @@ pub(super) async fn collect_failure_evidence(
     finished_spec: RunningSpec,
     overlapped_probe_pods: bool,
 ) {
-    let EvidenceFile { mut evidence, mut requirements } = context.cluster_evidence();
+    let mut evidence = context.cluster_evidence();
     evidence.incidents.retain(|incident| incident.is_during(spec.from, spec.to));
     if snapshot.namespaces.is_empty()
         && evidence.incidents.is_empty()
         && evidence.probes.is_empty()
-        && requirements.requirement_checks.is_empty()
-        && requirements.suspected_faults.is_none()
+        && evidence.requirement_checks.is_empty()
+        && evidence.suspected_faults.is_none()
     {
         return;
     }
@@ -112,11 +111,9 @@ pub(super) async fn collect_failure_evidence(
     spec.namespaces.clone_from(&snapshot.namespaces);
     spec.gaps.extend(context.watcher.watch_error());
     spec.gaps.extend(snapshot.is_cut.then(|| "it had more objects than are kept".to_owned()));
-    requirements.unmet = unmet_requirements_in_pods(&snapshot);
-    requirements.unmet.extend(overlapped_probe_pods.then(|| UnmetNeed::new(OWN_PODS_NEED_ID, "")));
-    requirements
-        .unmet
-        .extend(finished_spec.admission_problems.get().into_iter().flatten().cloned());
+    let mut unmet = unmet_requirements_in_pods(&snapshot);
+    unmet.extend(overlapped_probe_pods.then(|| UnmetNeed::new(OWN_PODS_NEED_ID, "")));
+    unmet.extend(finished_spec.admission_problems.get().into_iter().flatten().cloned());
     if context.watcher.increment_collected_failures(&context.run) > MAX_FAILURES_WITH_FILES {
         spec.gaps.push(format!(
             "only the first {MAX_FAILURES_WITH_FILES} failures on a cluster get files"
@@ -124,12 +121,9 @@ pub(super) async fn collect_failure_evidence(
     } else {
         let (logs, objects) = tokio::join!(
             collect_logs(context, &mut spec, &snapshot, &evidence, finished_spec.logs),
-            timeout(
-                LOG_READ_TIMEOUT,
-                collect_objects(context, &snapshot.namespaces, &mut requirements.unmet)
-            ),
+            timeout(LOG_READ_TIMEOUT, collect_objects(context, &snapshot.namespaces, &mut unmet)),
         );
-        requirements.unmet.extend(logs.iter().filter_map(|(file, text)| {
+        unmet.extend(logs.iter().filter_map(|(file, text)| {
             let pod =
                 spec.pods.iter().find(|pod| file.starts_with(&format!("logs/{}.", pod.name)))?;
             unmet_requirement_in_output(pod, &context.redact_secrets(text))
@@ -154,13 +148,10 @@ pub(super) async fn collect_failure_evidence(
     evidence.spec = Some(spec);
     // Keep one entry for each requirement that the cluster does not meet.
     let mut seen_requirements = BTreeSet::new();
-    requirements.unmet.retain(|unmet| seen_requirements.insert(unmet.need_id.clone()));
-    requirements
-        .unmet
-        .iter_mut()
-        .for_each(|unmet| unmet.proof = context.redact_secrets(&unmet.proof));
-    let json =
-        serde_json::to_string_pretty(&EvidenceFile { evidence, requirements }).unwrap_or_default();
+    unmet.retain(|unmet| seen_requirements.insert(unmet.need_id.clone()));
+    unmet.iter_mut().for_each(|unmet| unmet.proof = context.redact_secrets(&unmet.proof));
+    evidence.unmet = unmet;
+    let json = serde_json::to_string_pretty(&evidence).unwrap_or_default();
     context.upload_file(directory, EVIDENCE_FILE, &json).await;
 }
 

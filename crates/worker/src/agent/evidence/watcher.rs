@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use multibeam_evidence::NANOS_PER_SECOND;
-use multibeam_evidence::record::EvidenceFile;
+use multibeam_evidence::record::Evidence;
 use multibeam_evidence::store::{Resource, Store};
 use multibeam_evidence::titles::TitleAndAdvice;
 use multibeam_kubernetes::watch::{Change, Kind, watch};
@@ -62,10 +62,8 @@ struct ClusterTally {
     waits: BTreeMap<String, TitleAndAdvice>,
     warned_faults: BTreeSet<(RunId, TitleAndAdvice)>,
     collected_failures: BTreeMap<RunId, usize>,
-    uploaded_records: BTreeMap<(RunId, TargetId), EvidenceFile>,
+    uploaded_records: BTreeMap<(RunId, TargetId), Evidence>,
 }
-
-// === impl ClusterWatchers ===
 
 impl ClusterWatchers {
     /// The watcher of a cluster. It is started if there is none.
@@ -80,8 +78,6 @@ impl ClusterWatchers {
         })
     }
 }
-
-// === impl ClusterWatcher ===
 
 impl ClusterWatcher {
     fn start(cluster: &Cluster) -> Self {
@@ -164,7 +160,7 @@ impl ClusterWatcher {
     pub(super) fn mark_uploaded_if_changed(
         &self,
         target: (RunId, TargetId),
-        record: &EvidenceFile,
+        record: &Evidence,
     ) -> bool {
         lock(&self.tally).uploaded_records.insert(target, record.clone()).as_ref() != Some(record)
     }

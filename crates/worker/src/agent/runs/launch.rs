@@ -98,7 +98,6 @@ impl ActiveRuns {
             cluster: worker_state.cluster_connection(),
             events: worker_state.events.clone(),
             liveness_file: worker_state.config.alive.clone(),
-            is_service: self.is_service(),
             mark: process_mark(&run, process),
             observer: ClusterObserver::start(&worker_state, &run, process, (start.target, &target)),
             run: run.clone(),

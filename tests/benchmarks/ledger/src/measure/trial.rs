@@ -102,8 +102,6 @@ async fn sealed_counts(bench: &mut Bench) -> Outcome<BTreeMap<u64, usize>> {
     Ok(counts)
 }
 
-// === impl Step ===
-
 impl Step {
     fn name(self) -> &'static str {
         match self {

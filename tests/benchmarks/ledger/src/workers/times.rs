@@ -18,8 +18,6 @@ struct LatencySamples {
     reports: Vec<Duration>,
 }
 
-// === impl Times ===
-
 impl Times {
     pub(super) fn start(&self) {
         *self.lock() = Some(LatencySamples::default());

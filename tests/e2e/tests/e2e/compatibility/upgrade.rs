@@ -32,8 +32,6 @@ struct Site {
     services: BTreeMap<String, Program>,
 }
 
-// === impl Site ===
-
 impl Site {
     fn new(aggregators: usize) -> Self {
         let (scratch, host) = (Scratch::new(), loopback());

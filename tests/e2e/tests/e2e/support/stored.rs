@@ -51,8 +51,6 @@ fn install_suite(name: &str) {
     }
 }
 
-// === impl StoredReleaseData ===
-
 impl StoredReleaseData {
     fn copy(directory: PathBuf) -> Self {
         install_suite("suite");

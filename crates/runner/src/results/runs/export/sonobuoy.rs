@@ -39,7 +39,6 @@ pub fn sonobuoy_archive(
 
 /// Like [`sonobuoy_archive`], with a choice of where node journals go. With `journals_as_plugin`, they appear as the
 /// results of a `systemd-logs` plugin that passed. Otherwise they stay among the snapshot files.
-#[doc(hidden)]
 pub fn write_sonobuoy_archive(
     results: &RunResults,
     target: &TargetJson,

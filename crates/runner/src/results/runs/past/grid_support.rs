@@ -59,7 +59,6 @@ pub fn warn_about_unused_notes(
 ///
 /// # Errors
 /// When there is none.
-#[doc(hidden)]
 pub fn select_runs_named(results: &mut Results, name: &str) -> Result<(), Error> {
     let names = Vec::from_iter(results.run_names());
     if !names.contains(&name) {

@@ -18,7 +18,6 @@ pub struct ReportLinks(BTreeMap<String, String>);
 impl ReportLinks {
     /// Finds the HTML report of each run. `html_path` is the grid's HTML file. A run on a coordinator service has a
     /// report only if its files were fetched to `fetch_dir`.
-    #[must_use]
     pub fn of(results: &Results, fetch_dir: &Path, html_path: &Path) -> Self {
         let base_dir =
             html_path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
@@ -48,7 +47,6 @@ impl ReportLinks {
     }
 
     /// The URL of a run's HTML report, filtered to the failure of `test` if given.
-    #[must_use]
     pub fn link(&self, column: &Column, test: Option<&str>) -> Option<String> {
         Some(report_url_for_test(self.0.get(Self::run_path(column))?, test))
     }

@@ -1,5 +1,0 @@
-//! Keeps the released names of renamed items working. Each `*_names` module is re-exported where its items were.
-
-pub(crate) mod root_names {
-    pub use crate::AuditEventBatch as Delivery;
-}
