@@ -164,7 +164,7 @@ impl LedgerHandle {
     ///
     /// # Errors
     /// [`LedgerError::NotLeader`] if no leader could be asked, or [`LedgerError::Stopped`].
-    pub async fn wait_until_current(&self) -> Result<(), LedgerError> {
+    pub(crate) async fn wait_until_current(&self) -> Result<(), LedgerError> {
         match self.ask(NodeRequest::Read).await? {
             Answer::Readable => Ok(()),
             other => Err(self.error_from_answer(other)),
@@ -183,7 +183,7 @@ impl LedgerHandle {
     ///
     /// # Errors
     /// [`LedgerError::NotLeader`] or [`LedgerError::Stopped`].
-    pub async fn resign_coordinator(&self, epoch: Epoch) -> Result<Epoch, LedgerError> {
+    pub(crate) async fn resign_coordinator(&self, epoch: Epoch) -> Result<Epoch, LedgerError> {
         self.ask_for_epoch(NodeRequest::Resign(epoch), epoch).await
     }
 

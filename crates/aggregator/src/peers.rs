@@ -42,7 +42,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 pub use check::Refusal;
 pub use config::{PeerConfig, PeerLimits, PeerTiming};
-pub use connect::{Connect, ConnectError, InMemoryNetwork};
+pub use connect::{Connect, ConnectError};
 pub use event::{PeerEvent, Reply};
 
 use send_snapshot::{SnapshotSource, send_snapshot};

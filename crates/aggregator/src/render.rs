@@ -25,10 +25,10 @@ use multibeam_model::attachment::ATTACHMENTS_FILE_NAME;
 use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
 use multibeam_model::{RunId, TargetId};
-use multibeam_results::layout::{
+use multibeam_run_format::layout::{
     E2E_LOG, JUNIT, REQUIRED_TESTS, RUN_FILES, RUN_JSON, SPEC_JSON, TARGET_FILES,
 };
-use multibeam_results::required_tests;
+use multibeam_run_format::required_tests;
 
 use crate::error::LedgerError;
 use crate::handle::LedgerHandle;

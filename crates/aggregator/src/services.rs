@@ -26,7 +26,7 @@ use crate::render::FileError;
 use crate::store::PeerIdentities;
 
 pub use backups::BackupService;
-pub use forward::{Connect, LEADER_METADATA_KEY, LeaderForwarder};
+pub use forward::{Connect, LeaderForwarder};
 pub use group::GroupService;
 pub use ledger::LedgerService;
 pub use reports::reports_server;
@@ -68,7 +68,7 @@ pub fn member_routes(
 }
 
 /// The service for the ledger of a single run, which is stored in its results directory.
-pub fn embedded_ledger_server(ledger: LedgerHandle) -> LedgerServer<LedgerService> {
+pub(crate) fn embedded_ledger_server(ledger: LedgerHandle) -> LedgerServer<LedgerService> {
     server(LedgerService::embedded(ledger))
 }
 

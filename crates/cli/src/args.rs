@@ -69,7 +69,8 @@ pub use pods::PodArgs;
 pub use report::ReportArgs;
 pub use run::{ListArgs, PlanArgs, RunArgs};
 pub use runs::{AttachArgs, CancelArgs, LogsArgs, ResultsArgs, RunsArgs, StatusArgs, StopArgs};
-pub use selection::{ReportDirArgs, SelectionArgs, without_empty_filters};
+pub(crate) use selection::without_empty_filters;
+pub use selection::{ReportDirArgs, SelectionArgs};
 pub use shell::{CompletionsArgs, ManArgs};
 pub use snapshot::JournalArgs;
 pub use web::WebArgs;
@@ -212,7 +213,7 @@ pub enum Command {
 
 /// Detects use as a drop-in replacement for `sonobuoy`, `hydrophone`, or `ginkgo`. Returns that command if the binary's
 /// name or its first argument selects one.
-pub fn parse_drop_in_command(args: &[std::ffi::OsString]) -> Option<Cli> {
+pub(crate) fn parse_drop_in_command(args: &[std::ffi::OsString]) -> Option<Cli> {
     let command = drop_in::candidate_commands(args).find_map(|(name, args)| match name {
         "sonobuoy" => Some(Command::Sonobuoy(args)),
         "hydrophone" => Some(Command::Hydrophone(args)),
@@ -232,7 +233,7 @@ pub fn parse_command_line(args: Vec<std::ffi::OsString>) -> Result<Cli, clap::Er
 }
 
 /// A hint for a wrong command line: the user may have given a run file without `-f`.
-pub fn did_you_mean(error: &clap::Error) -> Option<String> {
+pub(crate) fn did_you_mean(error: &clap::Error) -> Option<String> {
     if error.kind() != clap::error::ErrorKind::UnknownArgument {
         return None;
     }

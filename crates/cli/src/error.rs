@@ -11,11 +11,11 @@ use multibeam_coverage::StoreError;
 use multibeam_images::ImageError;
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::ReadError;
-use multibeam_results::ExportError;
+use multibeam_run_format::ExportError;
 use multibeam_runner::ErrorKind;
 pub(crate) use multibeam_runner::error::format_error_chain;
 use multibeam_runner::runs::fetch::FetchError;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use crate::terminal::{OutputError, diagnostic_styles, print_stderr, sanitize_lines};
 
@@ -29,7 +29,7 @@ impl Exit {
     /// Specs failed.
     pub const FAILED: Self = Self(1);
     /// The run is incomplete.
-    pub const INCOMPLETE: Self = Self(2);
+    pub(crate) const INCOMPLETE: Self = Self(2);
     /// The input is invalid; nothing was started.
     pub const INPUT: Self = Self(3);
     /// The environment failed: a disk, a network, or a cluster.

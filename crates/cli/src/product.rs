@@ -4,12 +4,12 @@ use std::fs::File;
 use std::io::{self, ErrorKind, IsTerminal as _};
 use std::path::Path;
 
-use multibeam_bundle::{ParsedProductFile, ProductFile, ask, parse};
 use multibeam_runfile::Diagnostics;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
 use multibeam_runner::Error;
 use multibeam_runner::files::{read_start, write_new};
 use multibeam_runner::run_file::findings::require_valid;
+use multibeam_submission::{ParsedProductFile, ProductFile, ask, parse};
 
 use crate::notices::stderr_notices;
 use crate::terminal::print_message;

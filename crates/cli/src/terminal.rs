@@ -5,15 +5,15 @@ mod notice;
 mod output;
 
 pub(crate) use meter::ProgressMeter;
-pub(crate) use multibeam_pages::{precise_duration, short_duration};
+pub(crate) use multibeam_html::{precise_duration, short_duration};
+pub use multibeam_live_view::Style;
+pub(crate) use multibeam_live_view::{
+    Line, Role, elapsed_between, format_elapsed, paint_table, shorten_keeping_distinct,
+};
 pub(crate) use multibeam_runner::clock::now;
 pub(crate) use multibeam_runner::shown_path::shown_path;
 pub(crate) use multibeam_text::{
     count, format_byte_size, pad, sanitize_line, sanitize_lines, width, without_colours,
-};
-pub use multibeam_view::Style;
-pub(crate) use multibeam_view::{
-    Line, Role, elapsed_between, format_elapsed, paint_table, shorten_keeping_distinct,
 };
 pub(crate) use notice::{
     diagnostic_styles, print_message, print_note, print_stderr, set_stderr_color, stderr_style,

@@ -1,7 +1,7 @@
 //! Renders the output of commands. Runs have a live view for terminals, plain lines for logs, and JSON for scripts.
 //! Suites, plans, and durations have a module each.
 //!
-//! A view of a run gets the run's status and the event that has changed it. `multibeam-view` computes the text; the
+//! A view of a run gets the run's status and the event that has changed it. `multibeam-live-view` computes the text; the
 //! views here only print it.
 
 pub(crate) mod catalog;

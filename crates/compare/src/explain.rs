@@ -20,7 +20,7 @@ use term::{EquivalentTerms, candidate_terms};
 pub use term::{LabelPredicate, Term};
 
 /// Maximum number of terms in a condition. More terms would merely identify individual targets.
-pub const MAX_TERMS: usize = 3;
+pub(crate) const MAX_TERMS: usize = 3;
 
 /// How many equally good conditions are listed besides the best one.
 const MAX_ALTERNATIVES: usize = 3;

@@ -130,7 +130,7 @@ impl Evidence {
     }
 
     /// PRODUCT.yaml, if it could be read.
-    pub fn parsed_product(&self) -> Option<(&str, &Product)> {
+    pub(crate) fn parsed_product(&self) -> Option<(&str, &Product)> {
         let (name, product) = self.product.as_ref()?;
         Some((name, product.as_ref().ok()?))
     }

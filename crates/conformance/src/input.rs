@@ -30,15 +30,6 @@ pub fn collect(paths: &[PathBuf]) -> Result<Vec<Evidence>, InputError> {
     read(paths, JunitMode::Strict)
 }
 
-/// Reads results for display rather than verification: all JUnit files of each directory, including those that the
-/// CNCF's bot rejects. Multibeam's commands use `multibeam-reader` instead, which supports more formats.
-///
-/// # Errors
-/// As [`collect`].
-pub fn read_for_display(path: &Path) -> Result<Vec<Evidence>, InputError> {
-    read(&[path.to_owned()], JunitMode::AllResults)
-}
-
 /// Reads each path as a directory tree, an archive, or a single file. Special files, such as devices and pipes, are an
 /// error.
 fn read(paths: &[PathBuf], mode: JunitMode) -> Result<Vec<Evidence>, InputError> {

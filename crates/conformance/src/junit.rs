@@ -82,7 +82,7 @@ pub struct Header {
 
 /// An element of a JUnit file. [`JunitReader`] returns the items in document order.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum JunitItem {
+pub(crate) enum JunitItem {
     /// The root.
     Root(Header),
     /// The start of a suite.
@@ -101,7 +101,7 @@ pub enum JunitItem {
 }
 
 /// Reads a JUnit file as a stream. The memory that it needs does not depend on the size of the file.
-pub struct JunitReader<R> {
+pub(crate) struct JunitReader<R> {
     xml: XmlParser<R>,
     /// The open elements.
     open_elements: Vec<Element>,
@@ -124,7 +124,7 @@ enum Element {
 
 impl<R: Read> JunitReader<R> {
     /// A reader that starts at the first byte of a file.
-    pub fn new(input: R) -> Self {
+    pub(crate) fn new(input: R) -> Self {
         let xml = XmlParser::new(input);
         let suite = String::new();
         Self {
@@ -138,7 +138,7 @@ impl<R: Read> JunitReader<R> {
     }
 
     /// A reader that is more lenient than the CNCF's bot: a suite may also be the root, or be nested in another suite.
-    pub fn tolerant(input: R) -> Self {
+    pub(crate) fn tolerant(input: R) -> Self {
         Self { is_tolerant: true, ..Self::new(input) }
     }
 
@@ -146,7 +146,7 @@ impl<R: Read> JunitReader<R> {
     ///
     /// # Errors
     /// If the file cannot be read, exceeds a limit, or would be rejected by the CNCF's bot.
-    pub fn next_item(&mut self) -> Result<Option<JunitItem>, JunitError> {
+    pub(crate) fn next_item(&mut self) -> Result<Option<JunitItem>, JunitError> {
         if self.xml.is_at_start() {
             self.reject_utf16()?;
         }

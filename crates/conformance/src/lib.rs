@@ -29,7 +29,6 @@ pub mod product;
 pub mod report;
 mod request;
 pub mod rules;
-pub mod text;
 mod verify;
 mod yaml;
 

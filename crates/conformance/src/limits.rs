@@ -1,13 +1,13 @@
 //! Upper limits for untrusted input. Real conformance submissions stay far below all of them.
 
 /// Bytes of an XML tag with its attributes. Also limits the total length of the names of all open elements.
-pub const MAX_XML_TAG_BYTES: u64 = 16 << 20;
+pub(crate) const MAX_XML_TAG_BYTES: u64 = 16 << 20;
 
 /// Depth of nested XML elements. This is the limit of Go's XML decoder; real JUnit files have four levels.
-pub const MAX_XML_DEPTH: usize = 10_000;
+pub(crate) const MAX_XML_DEPTH: usize = 10_000;
 
 /// Cases of a JUnit file.
-pub const MAX_CASES: u64 = 1_000_000;
+pub(crate) const MAX_CASES: u64 = 1_000_000;
 
 /// Bytes of all names that are kept from one file: of the cases that ran, or of the specs in a log.
 pub const MAX_TOTAL_NAME_BYTES: usize = 24 << 20;
@@ -19,13 +19,13 @@ pub const MAX_MESSAGE_BYTES: usize = 4 << 10;
 pub const MAX_FAILURE_TEXT_BYTES: usize = 16 << 10;
 
 /// Bytes that are kept of the log of a failed case.
-pub const MAX_OUTPUT_TEXT_BYTES: usize = 128 << 10;
+pub(crate) const MAX_OUTPUT_TEXT_BYTES: usize = 128 << 10;
 
 /// Total bytes that are kept of the failure texts and logs in one JUnit file.
-pub const MAX_TOTAL_TEXT_BYTES: usize = 8 << 20;
+pub(crate) const MAX_TOTAL_TEXT_BYTES: usize = 8 << 20;
 
 /// Suites of a JUnit file. Also limits how many properties are kept for each suite.
-pub const MAX_SUITES: usize = 1_000;
+pub(crate) const MAX_SUITES: usize = 1_000;
 
 /// Bytes of a log line that are read; the rest of the line is skipped.
 pub const MAX_LINE_BYTES: usize = 64 << 10;
@@ -34,19 +34,19 @@ pub const MAX_LINE_BYTES: usize = 64 << 10;
 pub const MAX_SMALL_FILE_BYTES: u64 = 4 << 20;
 
 /// YAML nodes of one file.
-pub const MAX_YAML_NODES: usize = 100_000;
+pub(crate) const MAX_YAML_NODES: usize = 100_000;
 
 /// Depth of nested YAML.
-pub const MAX_YAML_DEPTH: usize = 16;
+pub(crate) const MAX_YAML_DEPTH: usize = 16;
 
 /// Entries of one archive or directory tree.
 pub const MAX_ENTRIES: usize = 100_000;
 
 /// Bytes of the paths of all files of one archive or directory tree.
-pub const MAX_TOTAL_PATH_BYTES: usize = 16 << 20;
+pub(crate) const MAX_TOTAL_PATH_BYTES: usize = 16 << 20;
 
 /// Depth of a directory tree.
-pub const MAX_TREE_DEPTH: usize = 24;
+pub(crate) const MAX_TREE_DEPTH: usize = 24;
 
 /// Bytes of an archive after decompression.
 pub const MAX_ARCHIVE_BYTES: u64 = 8 << 30;

@@ -130,7 +130,7 @@ impl Log {
 
     /// Whether the log names conformance tests that passed. Without `-v`, Ginkgo prints dots, and names only the specs
     /// that did not pass.
-    pub fn is_verbose(&self) -> bool {
+    pub(crate) fn is_verbose(&self) -> bool {
         self.specs
             .iter()
             .any(|(text, mention)| mention.outcome.is_none() && text.contains(CONFORMANCE_TAG))

@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use crate::go;
-use crate::text::decode;
 use crate::yaml::{
     self, MERGE_KEY, Node, Value, YamlError, fits_only_u64, is_boolean, is_non_finite, is_null,
     is_number,
 };
+use multibeam_text::decode;
 
 /// The required fields.
 pub const REQUIRED_FIELDS: [&str; 8] = [
@@ -144,7 +144,7 @@ impl Product {
 
     /// Whether this is Multibeam's `product.yaml`, from which `multibeam bundle` generates a PRODUCT.yaml. The two file
     /// names differ only by case.
-    pub fn is_multibeam_format(&self) -> bool {
+    pub(crate) fn is_multibeam_format(&self) -> bool {
         self.text("apiVersion").is_some_and(|version| version.starts_with("multibeam.dev/"))
     }
 
@@ -154,7 +154,7 @@ impl Product {
     }
 
     /// The effective fields: if a name occurs several times, only its last field.
-    pub fn effective_fields(&self) -> Vec<&Field> {
+    pub(crate) fn effective_fields(&self) -> Vec<&Field> {
         let mut names = BTreeSet::new();
         let mut fields = Vec::new();
         for field in self.fields.iter().rev() {
@@ -209,7 +209,7 @@ pub fn has_host(url: &str) -> bool {
 
 /// The scheme of a URL, in lower case, unless it is HTTP or HTTPS. The bot accepts all schemes, but only sends HTTP
 /// requests.
-pub fn non_http_scheme(url: &str) -> Option<String> {
+pub(crate) fn non_http_scheme(url: &str) -> Option<String> {
     let scheme = go::url_scheme(url)?.to_ascii_lowercase();
     (!HTTP_SCHEMES.contains(&scheme.as_str())).then_some(scheme)
 }

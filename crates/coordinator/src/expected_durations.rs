@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use multibeam_history::{DurationEstimator, History, Labels};
+use multibeam_durations::{DurationEstimator, History, Labels};
 use multibeam_model::TargetId;
 use multibeam_model::idle_waits::are_skipped;
 use multibeam_model::run::RunSpec;

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 
 use bytes::Bytes;
-use multibeam_history::History;
+use multibeam_durations::History;
 use multibeam_model::command::{Command, Refusal, Reply};
 use multibeam_model::record::{RECORD_FORMAT, RunRecord};
 use multibeam_model::{Epoch, RunId, TargetId};

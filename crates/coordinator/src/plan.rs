@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use multibeam_durations::DurationEstimator;
 pub use multibeam_forecast::Environment;
 use multibeam_forecast::{ClusterScenario, ProcessOverheads, Scenario, TargetScenario};
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
-use multibeam_history::DurationEstimator;
 use multibeam_model::load::{AUTO, Load, MAX_PROCESSES};
 use multibeam_model::plan::{BuiltInLimit, GroupPlan, TargetPlan};
 use multibeam_model::run::{ClusterSpec, Limits, RunSpec, SpecTimeout, TagLimit};
@@ -238,7 +238,7 @@ fn to_u32(number: usize) -> u32 {
 }
 
 /// The load that a forecast assumes for clusters with `processes: auto` until they are measured.
-pub fn assumed_loads(run: &RunSpec) -> BTreeMap<ClusterId, Load> {
+pub(crate) fn assumed_loads(run: &RunSpec) -> BTreeMap<ClusterId, Load> {
     let auto = (0..).map(ClusterId).zip(&run.clusters).filter(|(_, spec)| spec.processes == AUTO);
     auto.map(|(id, _)| (id, Load::ASSUMED)).collect()
 }

@@ -14,7 +14,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use multibeam_history::History;
+use multibeam_durations::History;
 use multibeam_model::command::{Command, Refusal, Reply};
 use multibeam_model::link::WorkerMessage;
 use multibeam_model::load::Load;

@@ -8,7 +8,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_history::History;
+use multibeam_durations::History;
 use multibeam_model::record::{CatalogRecord, RunRecord, TargetRecord};
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::aggregator::v1::{RunRow, RunState};

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 pub use built_in::{BuiltInOperation, all_built_in, built_in, built_in_releases};
+pub(crate) use excluded::excluded_operations;
 pub(crate) use excluded::exclusion_list_release;
-pub use excluded::{ExcludedOperation, excluded_operations};
 pub use lists::parse_operation_names;
 pub use openapi::{DescriptionError, OpenApiDescription};
 
@@ -109,11 +109,11 @@ impl fmt::Display for Level {
 /// The stability levels of one release's operations. A group's discovery path has no version, so it gets the level of
 /// the group's most stable version.
 #[derive(Debug)]
-pub struct Levels(BTreeMap<String, Level>);
+pub(crate) struct Levels(BTreeMap<String, Level>);
 
 impl Levels {
     /// The levels in a release with these paths.
-    pub fn from_paths<'a>(paths: impl IntoIterator<Item = &'a str>) -> Self {
+    pub(crate) fn from_paths<'a>(paths: impl IntoIterator<Item = &'a str>) -> Self {
         let mut groups = BTreeMap::new();
         for (group, version) in paths.into_iter().filter_map(group_version) {
             let Some(level) = version.map(Level::from_version) else { continue };
@@ -124,7 +124,7 @@ impl Levels {
     }
 
     /// The level of the operations at a path.
-    pub fn level(&self, path: &str) -> Level {
+    pub(crate) fn level(&self, path: &str) -> Level {
         match group_version(path) {
             Some((_, Some(version))) => Level::from_version(version),
             Some((group, None)) => self.0.get(group).copied().unwrap_or(Level::Stable),

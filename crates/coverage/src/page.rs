@@ -6,7 +6,7 @@ mod releases;
 
 use std::cmp::Reverse;
 
-use multibeam_pages::{
+use multibeam_html::{
     Column, Figure, Markup, Page, badge, escape_unprintable, filter_input, html, key_figures, table,
 };
 

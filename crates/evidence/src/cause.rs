@@ -16,7 +16,7 @@ use multibeam_probe::needs::{Checkup, OWN_PODS_NEED_ID, UnmetNeed};
 use multibeam_probe::suspicion::Suspicions;
 use regex::Regex;
 
-pub use crate::failure_patterns::{
+pub(crate) use crate::failure_patterns::{
     ADMISSION_REJECTION_PATTERN, ADMISSION_SPEC_PATTERN, TIMEOUT_MESSAGE,
 };
 use crate::record::{Evidence, FailedSpecEvidence, IncidentKind, Obstacle, ObstacleKind as Kind};

@@ -26,7 +26,7 @@ const MIN_OBSTACLE_AGE: i64 = 15 * NANOS_PER_SECOND;
 const MAX_QUEUE_TIME: i64 = 25 * NANOS_PER_SECOND;
 
 /// Matches the images that Kubernetes' specs expect to fail to pull, because they do not exist or need a login.
-pub static MISSING_IMAGE: LazyLock<Regex> = LazyLock::new(|| {
+pub(crate) static MISSING_IMAGE: LazyLock<Regex> = LazyLock::new(|| {
     compile_regex(
         r"(?i)webserver:404|invalid\.(?:registry|com)|/invalid[-/]|non-?existent|some-image-that-doesnt-exist|authenticated-image-pulling",
     )

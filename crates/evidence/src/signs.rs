@@ -251,14 +251,9 @@ static COMPILED_SIGNATURES: LazyLock<Vec<(&'static FailureSignature, [Regex; 3])
 
 impl FailureSignature {
     /// Whether the API server or etcd did not answer the suite. The state of the spec's pods is then irrelevant.
-    pub fn is_control_plane_outage(&self) -> bool {
+    pub(crate) fn is_control_plane_outage(&self) -> bool {
         [ETCD_TITLE, API_SERVER_TITLE].contains(&self.title)
     }
-}
-
-/// All known failure signatures.
-pub fn all_signatures() -> impl Iterator<Item = &'static FailureSignature> {
-    SIGNATURES.iter()
 }
 
 /// The signature that matches the named spec's failure. The message takes precedence. Events are used only to explain a

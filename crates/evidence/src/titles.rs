@@ -5,60 +5,61 @@
 pub type TitleAndAdvice = (&'static str, &'static str);
 
 /// Nodes were not ready.
-pub const NODES_NOT_READY: TitleAndAdvice =
+pub(crate) const NODES_NOT_READY: TitleAndAdvice =
     ("Nodes were not ready", "Check the kubelets at that time.");
 
 /// A kubelet did not start pods.
-pub const NO_KUBELET: TitleAndAdvice =
+pub(crate) const NO_KUBELET: TitleAndAdvice =
     ("A kubelet did not start its pods", "Check the kubelet log, and the load of its node.");
 
 /// No scheduler has looked at pods.
-pub const NO_SCHEDULER: TitleAndAdvice = (
+pub(crate) const NO_SCHEDULER: TitleAndAdvice = (
     "The scheduler did not place pods",
     "Check that kube-scheduler is running and holds its lease.",
 );
 
 /// Full or tainted nodes.
-pub const NO_NODE: TitleAndAdvice =
+pub(crate) const NO_NODE: TitleAndAdvice =
     ("Pods found no node", "Check the nodes' allocatable resources and taints.");
 
 /// A kubelet evicted pods.
-pub const EVICTED: TitleAndAdvice = (
+pub(crate) const EVICTED: TitleAndAdvice = (
     "A kubelet evicted or refused pods",
     "Check the memory, the disks, and the limits of the node.",
 );
 
 /// The CNI plugin failed.
-pub const NETWORK: TitleAndAdvice =
+pub(crate) const NETWORK: TitleAndAdvice =
     ("Pods could not be connected to the network", "Check the CNI plugin on the node.");
 
 /// The container runtime failed.
-pub const RUNTIME: TitleAndAdvice = (
+pub(crate) const RUNTIME: TitleAndAdvice = (
     "The container runtime could not start pods",
     "Check the log of the container runtime on the node.",
 );
 
 /// Pulling images failed.
-pub const IMAGE_PULL_FAILED: TitleAndAdvice = (
+pub(crate) const IMAGE_PULL_FAILED: TitleAndAdvice = (
     "Images could not be pulled",
     "Check the nodes' access to the registry. `multibeam images list` shows what the suite needs.",
 );
 
 /// Rate limits of registries.
-pub const THROTTLED: TitleAndAdvice = (
+pub(crate) const THROTTLED: TitleAndAdvice = (
     "A registry limits how many images can be pulled",
     "Use a mirror: `multibeam images mirror` populates one.",
 );
 
 /// Mounting volumes failed.
-pub const VOLUMES: TitleAndAdvice =
+pub(crate) const VOLUMES: TitleAndAdvice =
     ("Volumes could not be mounted", "Check the volumes that the events name, and their driver.");
 
 /// Full disks.
-pub const NO_SPACE: TitleAndAdvice = ("Nodes had no space left", "Check the disks of the nodes.");
+pub(crate) const NO_SPACE: TitleAndAdvice =
+    ("Nodes had no space left", "Check the disks of the nodes.");
 
 /// Admission refused objects.
-pub const ADMISSION_REJECTED: TitleAndAdvice = (
+pub(crate) const ADMISSION_REJECTED: TitleAndAdvice = (
     "Policies of the cluster refused objects of the suite",
     "The suite needs to create any object. Check admission webhooks and quotas.",
 );

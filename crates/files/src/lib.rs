@@ -18,6 +18,6 @@ pub use archive::{Entry, HeaderTooLarge, walk_tar, walk_tar_seeking};
 pub use blocking::{BROKEN_PIPE_EXIT_STATUS, BlockingWriter};
 pub use gzip::{Gzip, skip_padding};
 pub use output_dir::{OutputDir, OutputError};
-pub use private::{create_private_dir, create_private_file};
+pub use private::create_private_dir;
 pub use read::{ByteCountingReader, read_at_most, read_head};
 pub use write::{AtomicFile, PendingFile};

@@ -280,12 +280,6 @@ impl Environment {
     }
 }
 
-/// How many groups [`initial_forecasts`] simulates at most, which determines how long a call takes.
-pub fn max_simulated_groups(scenario: &Scenario) -> usize {
-    let groups = scenario.group_count();
-    groups * (2 + sample_count(groups, Duration::MAX))
-}
-
 /// How many runs with varied durations are simulated, for a run of this size and length.
 fn sample_count(groups: usize, length: Duration) -> usize {
     let seconds = usize::try_from(length.as_secs()).unwrap_or(usize::MAX).max(1);

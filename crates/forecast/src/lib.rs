@@ -20,7 +20,7 @@ mod workers;
 pub use bound::uniform_lower_bound;
 pub use forecast::{
     Forecast, ForecastError, TargetForecast, WHAT_IF_EXTRA_PROCESSES, expected_run, forecast,
-    initial_forecasts, max_simulated_groups,
+    initial_forecasts,
 };
 pub use orders::{PendingOrders, ProcessAction};
 pub use random::SeededRng;

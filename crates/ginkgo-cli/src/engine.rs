@@ -10,12 +10,12 @@ use multibeam_ginkgo::render::console::Console;
 use multibeam_ginkgo::render::{RenderError, ReportSource};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_model::event::EventKind;
-use multibeam_results::layout::{HTML_REPORT, RunDirectory};
 use multibeam_rt::drain::SignalDebouncer;
+use multibeam_run_dir::{observe_phase, was_executed_in};
+use multibeam_run_format::layout::{HTML_REPORT, RunDirectory};
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::suites::{cache, discovery};
 use multibeam_runner::{Error, ErrorKind, Event, Location, ReportFeedItem, Run, SpecReportFeed};
-use multibeam_state::{observe_phase, was_executed_in};
 use multibeam_text::ci::escape_ci_commands;
 use multibeam_worker::progress_reports;
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use multibeam_ginkgo::render::{MemorySource, ReportDialect, ReportSource, json, junit};
 use multibeam_ginkgo::report::SuiteHeader;
 use multibeam_ginkgo::version::Version;
-use multibeam_results::ExportError;
+use multibeam_run_format::ExportError;
 use multibeam_runner::Error;
 use multibeam_runner::files::{write_creating_dirs, write_error, write_file};
 use multibeam_runner::shards::merge_coverage_profiles;

@@ -22,7 +22,7 @@ pub use patterns::{exact_skip_patterns, quote_meta};
 pub use self::filters::Filters;
 
 /// Maximum length of an argument, in bytes. Linux accepts 128 KiB, including the final NUL; this leaves a margin.
-pub const MAX_ARGUMENT_BYTES: usize = 100 * 1024;
+pub(crate) const MAX_ARGUMENT_BYTES: usize = 100 * 1024;
 
 /// Time limit for the whole suite. Ginkgo's own default of one hour is too short for a conformance run.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);

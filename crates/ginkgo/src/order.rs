@@ -60,7 +60,7 @@ impl Group {
 
 /// A suite's spec order, as observed by one probe (a run that lists the specs without running them).
 #[derive(Clone, Debug)]
-pub struct ObservedOrder<'a> {
+pub(crate) struct ObservedOrder<'a> {
     seed: i64,
     randomize_all: bool,
     /// All reported specs: those of the parallel groups, then the serial specs.
@@ -89,7 +89,7 @@ impl<'a> ObservedOrder<'a> {
     /// Ginkgo reports priorities only since 2.33.1, but Kubernetes v1.36 already prioritizes its slow specs. So if the
     /// reported priorities cannot reproduce the observed order, this gives priority to the specs labeled `Slow`, and
     /// keeps that assumption if it reproduces the order.
-    pub fn from_probe(probe: &'a ProbeOutcome) -> Self {
+    pub(crate) fn from_probe(probe: &'a ProbeOutcome) -> Self {
         let is_slow = |spec: &SpecHeader| spec.labels().iter().any(|label| label == "Slow");
         let is_reproducible =
             |order: &Self| guess_ordered_containers(std::slice::from_ref(order)).is_ok();
@@ -157,7 +157,7 @@ impl<'a> ObservedOrder<'a> {
     }
 
     /// The seed, and whether all groups were shuffled.
-    pub fn shuffle_settings(&self) -> (i64, bool) {
+    pub(crate) fn shuffle_settings(&self) -> (i64, bool) {
         (self.seed, self.randomize_all)
     }
 
@@ -178,7 +178,7 @@ impl<'a> ObservedOrder<'a> {
     /// # Errors
     /// [`OrderInferenceError`] if the set of Ordered containers is needed but unknown, or contradicts the reported
     /// order.
-    pub fn single_process_order(
+    pub(crate) fn single_process_order(
         &self,
         ordered: &Result<OrderedContainers<'_>, OrderInferenceError>,
     ) -> Result<Vec<usize>, OrderInferenceError> {
@@ -200,7 +200,7 @@ impl<'a> ObservedOrder<'a> {
     ///
     /// # Errors
     /// [`OrderInferenceError`] if `ordered` is unknown.
-    pub fn neighbours(
+    pub(crate) fn neighbours(
         &self,
         ordered: &Result<OrderedContainers<'_>, OrderInferenceError>,
         seed: i64,
@@ -210,7 +210,7 @@ impl<'a> ObservedOrder<'a> {
     }
 
     /// The specs that would follow each other if only outermost nodes were shuffled.
-    pub fn neighbours_in_containers(&self, seed: i64) -> AdjacentSpecPairs {
+    pub(crate) fn neighbours_in_containers(&self, seed: i64) -> AdjacentSpecPairs {
         // It makes no difference which containers are Ordered.
         let ordered = self.containers.keys().copied().collect();
         self.neighbours_among(&sort_and_shuffle(self.groups(&ordered), seed, false))
@@ -284,7 +284,7 @@ impl<'a> ObservedOrder<'a> {
 /// # Errors
 /// [`OrderInferenceError::Open`] if another probe is needed, and [`OrderInferenceError::Unknown`] if no guess is
 /// consistent and more probes would not help.
-pub fn guess_ordered_containers<'a>(
+pub(crate) fn guess_ordered_containers<'a>(
     orders: &[ObservedOrder<'a>],
 ) -> Result<Vec<OrderedContainers<'a>>, OrderInferenceError> {
     // If only outermost nodes are shuffled, any guess fits.
@@ -432,7 +432,7 @@ impl PartialEq for Node<'_> {
     }
 }
 
-impl Eq for Node<'_> {}
-
 #[cfg(test)]
 mod tests;
+
+impl Eq for Node<'_> {}

@@ -94,7 +94,7 @@ pub struct GinkgoVersion {
 
 impl GinkgoVersion {
     /// The range of possible versions, inferred from which keys the suite's report has.
-    pub fn from_keys(has_key: impl Fn(&str) -> bool) -> Self {
+    pub(crate) fn from_keys(has_key: impl Fn(&str) -> bool) -> Self {
         let mut at_least = Version::new(2, 0, 0);
         let mut below = None;
         for (key, since) in VERSION_MARKER_KEYS {

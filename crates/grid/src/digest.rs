@@ -138,7 +138,7 @@ pub enum TestClassification {
 
 impl Digest {
     /// Summarizes a grid.
-    pub fn from_grid(grid: &Grid<'_>) -> Self {
+    pub(crate) fn from_grid(grid: &Grid<'_>) -> Self {
         let targets: Vec<TargetDigest> = grid.series.iter().map(target_digest).collect();
         // A target that is no longer run never changes, and must not fail the gate forever.
         let fresh: Vec<&TargetDigest> = targets.iter().filter(|target| !target.stale).collect();
@@ -156,7 +156,7 @@ impl Digest {
     }
 
     /// The targets that determine the verdict. Stale targets are included only if there are no others.
-    pub fn verdict_targets(&self) -> impl Iterator<Item = &TargetDigest> {
+    pub(crate) fn verdict_targets(&self) -> impl Iterator<Item = &TargetDigest> {
         let all_are_stale = self.targets.iter().all(|target| target.stale);
         self.targets.iter().filter(move |target| all_are_stale || !target.stale)
     }

@@ -150,7 +150,7 @@ impl<'a> Series<'a> {
     }
 
     /// The index of the newest finished run.
-    pub fn newest_finished_index(&self) -> Option<usize> {
+    pub(crate) fn newest_finished_index(&self) -> Option<usize> {
         self.runs.iter().position(|run| run.state != RunState::Running)
     }
 
@@ -253,7 +253,7 @@ impl<'a> Row<'a> {
     }
 
     /// The test's outcome in the run with this index.
-    pub fn outcome_at(&self, run: usize) -> CellOutcome {
+    pub(crate) fn outcome_at(&self, run: usize) -> CellOutcome {
         self.cells.get(run).copied().flatten().map_or(CellOutcome::Nothing, Cell::result)
     }
 
@@ -268,7 +268,7 @@ impl<'a> Row<'a> {
     }
 
     /// The normalized failure message in a run: without the parts that vary between runs.
-    pub fn normalized_message(&self, run: usize) -> Option<&'a str> {
+    pub(crate) fn normalized_message(&self, run: usize) -> Option<&'a str> {
         self.failure(run).map(|(_, normalized)| self.texts.text(normalized))
     }
 

@@ -33,13 +33,12 @@ pub use extract::SuiteFetchProgress;
 pub use fuzzing::read_as_anything;
 pub use mirror::{
     MirrorEvent, MirrorOutcome, MirrorRequest, MirrorTarget, PlannedCopy, images_in, mirror,
-    mirror_planned, mirror_with, plan_copies,
+    mirror_planned, plan_copies,
 };
 pub use names::{apply_repo_list, default_repo_list, must_not_be_mirrored, repo_list_for_mirror};
 pub use registry::RegistryAccess;
 pub use release::upstream_release;
 pub use source::SuiteSource;
-pub use suite::{fetch_suite_files, fetch_suite_files_with};
 
 pub use mirror::mirror_release;
 pub use names::{OFFICIAL_REGISTRY, conformance_image_name, conformance_image_tag};

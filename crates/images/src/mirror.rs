@@ -121,7 +121,7 @@ pub async fn mirror(
 ///
 /// # Errors
 /// As for [`mirror`].
-pub async fn mirror_with(
+pub(crate) async fn mirror_with(
     access: &RegistryAccess,
     request: &MirrorRequest<'_>,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,

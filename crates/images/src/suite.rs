@@ -34,40 +34,10 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 ///
 /// The binaries are cached in `cache`. Kubernetes' own registry never changes a tag, so it is asked only once. Any other
 /// is asked whether the cached suite is current; if it does not answer, that suite is used.
+/// Calls `warn` if a cached suite may be outdated.
 ///
 /// # Errors
 /// If the image does not exist or cannot be read, or the disk fails. No partial files are left behind.
-pub async fn fetch_suite_files(
-    source: &SuiteSource,
-    release: &str,
-    cache: &Path,
-    progress: impl Fn(SuiteFetchProgress) + Send + Sync,
-) -> Result<SuiteFiles, ImageError> {
-    fetch_suite_files_with(&RegistryAccess::from_environment(), source, release, cache, progress)
-        .await
-}
-
-/// Like [`fetch_suite_files`], with explicit registry settings.
-///
-/// # Errors
-/// As for [`fetch_suite_files`].
-pub async fn fetch_suite_files_with(
-    access: &RegistryAccess,
-    source: &SuiteSource,
-    release: &str,
-    cache: &Path,
-    progress: impl Fn(SuiteFetchProgress) + Send + Sync,
-) -> Result<SuiteFiles, ImageError> {
-    fetch_current_suite(access, source, release, cache, progress, |warning| {
-        tracing::warn!("{warning}")
-    })
-    .await
-}
-
-/// Like [`fetch_suite_files_with`]. Calls `warn` if a cached suite may be outdated.
-///
-/// # Errors
-/// As for [`fetch_suite_files`].
 pub async fn fetch_current_suite(
     access: &RegistryAccess,
     source: &SuiteSource,

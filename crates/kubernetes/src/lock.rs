@@ -12,7 +12,7 @@ mod lease;
 mod locations;
 mod run_lock;
 
-pub use decide::{Decision, LeaseView, LockMember, ReleaseAction, decide, decide_release};
+pub use decide::{Decision, LeaseView, LockMember, decide};
 pub(crate) use locations::current_holder;
 pub use run_lock::{LockError, RunLock};
 

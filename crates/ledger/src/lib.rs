@@ -31,7 +31,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use multibeam_history::History;
+use multibeam_durations::History;
 use multibeam_model::incident::Incident;
 use multibeam_model::plan::InitialForecast;
 use multibeam_model::record::RunRecord;

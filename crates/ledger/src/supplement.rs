@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use multibeam_history::History;
+use multibeam_durations::History;
 use multibeam_model::command::{Refusal, Reply};
 use multibeam_model::measurement::Measurement;
 use multibeam_model::plan::InitialForecast;

@@ -20,7 +20,7 @@ use crate::outcome::{LossCause, NotRunCause, SpecState, Verdict};
 use crate::plan::InitialForecast;
 use crate::time::Timestamp;
 
-pub use encoding::{COMMAND_FORMAT, DecodeError};
+pub use encoding::DecodeError;
 
 /// A change of the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

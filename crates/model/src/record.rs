@@ -344,11 +344,6 @@ impl SessionRecord {
             !node.is_provisional() && (!lost || *ordinal == SuiteNode::END)
         })
     }
-
-    /// Whether any of [`Self::suite_nodes_for_verdict`] failed.
-    pub fn has_failed_node(&self) -> bool {
-        self.suite_nodes_for_verdict().any(|(_, _, node)| node.state.is_failure())
-    }
 }
 
 impl GroupRecord {

@@ -14,7 +14,6 @@ mod redactor;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-pub use self::forms::json_forms;
 pub use self::forms::looks_like_timestamp;
 pub use self::inherited::{INHERITED_SECRETS, InheritedSecrets};
 pub use self::mask::{mask_error, mask_text};

@@ -7,8 +7,8 @@ use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::path::{Path, PathBuf};
 
-use multibeam_results::layout::{RUN_JSON, is_single_path_component};
-use multibeam_results::plugins::{PLUGIN_JSON, PLUGIN_RESULTS_DIR, PLUGINS};
+use multibeam_run_format::layout::{RUN_JSON, is_single_path_component};
+use multibeam_run_format::plugins::{PLUGIN_JSON, PLUGIN_RESULTS_DIR, PLUGINS};
 use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
 

@@ -10,7 +10,7 @@ use multibeam_conformance::MinorRelease;
 use multibeam_conformance::log::{Component, Log};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_model::Timestamp;
-use multibeam_results::layout::JUNIT;
+use multibeam_run_format::layout::JUNIT;
 use serde_json::value::RawValue;
 
 use crate::archive::visit_archive_files;

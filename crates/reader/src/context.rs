@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use multibeam_results::context::{
+use multibeam_run_format::context::{
     CLUSTER_FACT_PREFIX, CONTEXT_JSON, CONTEXT_JSON_FORMAT, SHARD_DIRECTORY_PREFIX, TargetContext,
 };
 

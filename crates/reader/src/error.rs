@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use multibeam_conformance::input::InputError;
 use multibeam_conformance::junit::JunitError;
 use multibeam_ginkgo::report::ReportError;
-use multibeam_results::run_json::RunJsonError;
+use multibeam_run_format::run_json::RunJsonError;
 
 /// The file with the checksums, in the format of `sha256sum --check`.
 pub const CHECKSUMS_FILE: &str = "checksums.sha256";

@@ -6,7 +6,7 @@ use std::time::UNIX_EPOCH;
 
 use multibeam_files::read_at_most;
 use multibeam_model::Timestamp;
-use multibeam_results::triage::ISOLATED_RETRY_DIRECTORY;
+use multibeam_run_format::triage::ISOLATED_RETRY_DIRECTORY;
 
 use crate::error::{FileError, ReadError, Warning};
 use crate::formats::may_be_results;

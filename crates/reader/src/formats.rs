@@ -15,7 +15,7 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use multibeam_files::read_head;
-use multibeam_results::layout::{E2E_LOG, REPORT_JSON};
+use multibeam_run_format::layout::{E2E_LOG, REPORT_JSON};
 
 /// How many leading bytes are used to detect the format.
 const HEAD_BYTES: u64 = 16 << 10;

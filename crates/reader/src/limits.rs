@@ -11,28 +11,28 @@ pub const MAX_BUILD_FILE_BYTES: u64 = 4 << 20;
 pub const MAX_MANUAL_FILE_BYTES: u64 = 64 << 20;
 
 /// YAML nodes of a plugin's file in Sonobuoy's own format.
-pub const MAX_MANUAL_YAML_NODES: usize = 2_000_000;
+pub(crate) const MAX_MANUAL_YAML_NODES: usize = 2_000_000;
 
 /// Test cases in all files of a run.
-pub const MAX_RUN_CASES: usize = 1_000_000;
+pub(crate) const MAX_RUN_CASES: usize = 1_000_000;
 
 /// Bytes of the names, messages, and output of all test cases of a run.
-pub const MAX_TOTAL_CASE_BYTES: usize = 256 << 20;
+pub(crate) const MAX_TOTAL_CASE_BYTES: usize = 256 << 20;
 
 /// Bytes of a line of `go test -json`.
-pub const MAX_EVENT_LINE_BYTES: usize = 4 << 20;
+pub(crate) const MAX_EVENT_LINE_BYTES: usize = 4 << 20;
 
 /// Files of a run that may be results, and all files of a zip archive.
-pub const MAX_RUN_FILES: usize = 100_000;
+pub(crate) const MAX_RUN_FILES: usize = 100_000;
 
 /// Levels of directories that are searched.
 pub const MAX_SEARCH_DEPTH: usize = 24;
 
 /// Earlier runs that are read to find out when a spec started failing.
-pub const MAX_EARLIER_RUNS: usize = 10;
+pub(crate) const MAX_EARLIER_RUNS: usize = 10;
 
 /// Bytes of the reports of all earlier runs that are read.
-pub const MAX_EARLIER_REPORT_BYTES: u64 = 512 << 20;
+pub(crate) const MAX_EARLIER_REPORT_BYTES: u64 = 512 << 20;
 
 /// Bytes of the names of all specs of a run, including those that did not run. Beyond this limit the list is
 /// incomplete, so reports no longer say which specs a run left out.

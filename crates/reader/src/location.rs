@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_conformance::input::InputError;
 use multibeam_model::Timestamp;
-use multibeam_results::layout::E2E_LOG;
+use multibeam_run_format::layout::E2E_LOG;
 use sha2::{Digest as _, Sha256};
 
 use crate::collect::{ResultCollector, SpecObserver};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use multibeam_model::Timestamp;
-use multibeam_results::expected::{MatrixScope, RunFileOutline};
+use multibeam_run_format::expected::{MatrixScope, RunFileOutline};
 use serde::{Deserialize, Serialize};
 
 /// The metadata that a run recorded about one of its targets.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_model::spec_text::collapse_white_space;
-use multibeam_results::run_json::{RunJson, TargetJson, timestamp_from_go};
-use multibeam_results::summary::Interruption;
+use multibeam_run_format::run_json::{RunJson, TargetJson, timestamp_from_go};
+use multibeam_run_format::summary::Interruption;
 
 use crate::end::{ReportedRunStatus, TargetRunStatus};
 pub use crate::outcome::Outcome;

@@ -10,17 +10,17 @@ use std::fs::{self, File};
 use std::io::{BufReader, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use multibeam_conformance::text::decode;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
-use multibeam_results::expected::{
+use multibeam_run_dir::{Activity, Phase, is_liveness_observable, observe_phase, was_executed_in};
+use multibeam_run_format::expected::{
     EXPECTED_JSON, EXPECTED_JSON_FORMAT, ExpectedResults, MatrixScope,
 };
-use multibeam_results::layout::{JUNIT, REPORT_JSON, RUN_JSON, RunDirectory, TIMELINE};
-use multibeam_results::plugins::PLUGINS;
-use multibeam_results::summary::RunState;
-use multibeam_results::{RunJson, TargetJson};
-use multibeam_state::{Activity, Phase, is_liveness_observable, observe_phase, was_executed_in};
+use multibeam_run_format::layout::{JUNIT, REPORT_JSON, RUN_JSON, RunDirectory, TIMELINE};
+use multibeam_run_format::plugins::PLUGINS;
+use multibeam_run_format::summary::RunState;
+use multibeam_run_format::{RunJson, TargetJson};
+use multibeam_text::decode;
 use serde::de::Error as _;
 pub use summary::{run_from_summary, tests_from_report};
 pub use summary::{run_with_rosters, tests_with_roster};

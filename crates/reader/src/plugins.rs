@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 
 use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
-use multibeam_results::layout::is_single_path_component;
-use multibeam_results::plugins::{
+use multibeam_run_format::layout::is_single_path_component;
+use multibeam_run_format::plugins::{
     Driver, PLUGIN_JSON, PLUGIN_JSON_FORMAT, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson, ResultFormat,
     latest_time, worst_verdict,
 };
-use multibeam_results::run_json::{RunJson, SpecStateJson, TargetJson};
+use multibeam_run_format::run_json::{RunJson, SpecStateJson, TargetJson};
 
 use crate::cases::{FileResults, merge_tests};
 use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};

@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 
 use multibeam_model::Timestamp;
 use multibeam_model::outcome::Verdict;
-use multibeam_results::expected::ExpectedResults;
-pub use multibeam_results::expected::{MatrixScope, RunFileOutline};
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::problem::{Problem, ProblemKind};
-use multibeam_results::run_json::timestamp_from_go;
-use multibeam_results::triage::{TRIAGE_JSON, Triage};
-use multibeam_results::{Conclusion, RunJson};
-use multibeam_state::{Activity, FinishingStep, Phase, is_liveness_observable, observe_phase};
+use multibeam_run_dir::{Activity, FinishingStep, Phase, is_liveness_observable, observe_phase};
+use multibeam_run_format::expected::ExpectedResults;
+pub use multibeam_run_format::expected::{MatrixScope, RunFileOutline};
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::problem::{Problem, ProblemKind};
+use multibeam_run_format::run_json::timestamp_from_go;
+use multibeam_run_format::triage::{TRIAGE_JSON, Triage};
+use multibeam_run_format::{Conclusion, RunJson};
 
 use crate::checksums::{ERROR_MARKER_FILE, read_verified_json};
 use crate::end::{IncompleteReason, TargetRunStatus};

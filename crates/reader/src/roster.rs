@@ -7,7 +7,7 @@ use multibeam_ginkgo::labels::label_filter_matches;
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_ginkgo::spec::SpecState;
 pub use multibeam_ginkgo::terms::{SpecPatternMatcher, split_alternatives};
-pub use multibeam_results::context::{CLUSTER_FACT_PREFIX, SkipWithReason};
+pub use multibeam_run_format::context::{CLUSTER_FACT_PREFIX, SkipWithReason};
 use multibeam_text::{truncate_to_bytes, without_colours};
 use serde::{Deserialize, Serialize};
 

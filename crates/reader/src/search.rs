@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use multibeam_results::layout::REPORT_JSON;
+use multibeam_run_format::layout::REPORT_JSON;
 
 use crate::archive::visit_archive_files;
 use crate::error::{ReadError, Warning};

@@ -1,6 +1,6 @@
 //! Parses the results tree in a Sonobuoy archive.
 
-use multibeam_results::export::sonobuoy::SonobuoyItem;
+use multibeam_run_format::export::sonobuoy::SonobuoyItem;
 
 use crate::error::FileError;
 use crate::limits::MAX_MANUAL_YAML_NODES;

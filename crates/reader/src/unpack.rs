@@ -25,7 +25,7 @@ const MAX_FILES: u64 = 1_000_000;
 
 /// Whether a file is an archive that may contain Multibeam runs. Such an archive must be unpacked before its runs can
 /// be read.
-pub fn may_have_runs(archive: &Path) -> bool {
+pub(crate) fn may_have_runs(archive: &Path) -> bool {
     let (mut has_run, mut has_archive) = (false, false);
     let mut inspect = |path: &str, _: &mut dyn Read| {
         has_run |= is_run_marker_file(path);

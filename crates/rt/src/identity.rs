@@ -107,7 +107,7 @@ const SCHEME: &str = "multibeam://";
 
 impl Identity {
     /// The subject alternative name for this holder.
-    pub fn to_uri(&self) -> String {
+    pub(crate) fn to_uri(&self) -> String {
         let (role, kind) = (self.role, self.role.kind());
         format!("{SCHEME}role/{role}/{kind}/{}", percent_encode_name(&self.name))
     }
@@ -116,7 +116,7 @@ impl Identity {
     ///
     /// # Errors
     /// If the URI has another form.
-    pub fn from_uri(uri: &str) -> Result<Self, IdentityError> {
+    pub(crate) fn from_uri(uri: &str) -> Result<Self, IdentityError> {
         let parse = || {
             let mut parts = uri.strip_prefix(SCHEME)?.strip_prefix("role/")?.split('/');
             let role: Role = parts.next()?.parse().ok()?;

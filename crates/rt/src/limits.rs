@@ -4,17 +4,17 @@ use std::time::Duration;
 
 /// How long a unary call may take on the server, unless its method has its own limit. This is longer than a leader
 /// election among the aggregators, and shorter than a worker's default lease.
-pub const CALL_DEADLINE: Duration = Duration::from_secs(30);
+pub(crate) const CALL_DEADLINE: Duration = Duration::from_secs(30);
 
 /// How long an upload, such as a suite's list of specs, may take: megabytes over a slow link.
 pub const UPLOAD_DEADLINE: Duration = Duration::from_secs(120);
 
 /// How often an idle connection is pinged.
-pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
+pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How long a client's ping may go unanswered before the connection is closed. So a client notices a broken connection
 /// 15 s after the last traffic; the kernel alone would keep it open for hours.
-pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a server's ping may go unanswered. The ping waits behind all the data that a slow client has yet to
 /// receive, up to [`STREAM_WINDOW_BYTES`] for a download. Only the release of resources depends on this limit.
@@ -27,49 +27,49 @@ pub(crate) const MAX_READER_THREADS: usize = 256;
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a client may take for its TLS handshake.
-pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum number of concurrent TLS handshakes per server. Further connections wait in the kernel's queue. This
 /// bounds the resources that unauthenticated peers can use.
-pub const MAX_HANDSHAKES: usize = 512;
+pub(crate) const MAX_HANDSHAKES: usize = 512;
 
 /// The maximum number of connections per server. Further ones wait in the kernel's queue.
-pub const MAX_CONNECTIONS: usize = 4096;
+pub(crate) const MAX_CONNECTIONS: usize = 4096;
 
 /// The maximum number of concurrent calls per connection, including streams. Further calls wait.
-pub const CONCURRENT_STREAMS: u32 = 256;
+pub(crate) const CONCURRENT_STREAMS: u32 = 256;
 
 /// The maximum size of a request's headers.
-pub const REQUEST_HEADER_BYTES: u32 = 16 << 10;
+pub(crate) const REQUEST_HEADER_BYTES: u32 = 16 << 10;
 
 /// The maximum size of a response's headers, which carry error messages.
-pub const RESPONSE_HEADER_BYTES: u32 = 64 << 10;
+pub(crate) const RESPONSE_HEADER_BYTES: u32 = 64 << 10;
 
 /// The flow control window per stream. HTTP/2's default (64 KiB) makes a single large spec report wait for several
 /// round trips.
-pub const STREAM_WINDOW_BYTES: u32 = 1 << 20;
+pub(crate) const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 
 /// The flow control window per connection.
-pub const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
+pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
 
 /// How often certificate files are polled for changes.
-pub const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(5);
+pub(crate) const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The maximum size of a certificate or key file.
-pub const CERTIFICATE_BYTES: u64 = 1 << 20;
+pub(crate) const CERTIFICATE_BYTES: u64 = 1 << 20;
 
 /// How long a service may take to shut down: calls in progress are answered, and streams end.
 pub const DRAIN_GRACE: Duration = Duration::from_secs(10);
 
 /// The maximum number of connections to the admin endpoints.
-pub const ADMIN_CONNECTIONS: usize = 64;
+pub(crate) const ADMIN_CONNECTIONS: usize = 64;
 
 /// How long a connection to the admin endpoints may stay idle, or take for its request.
-pub const ADMIN_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const ADMIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum size of a request to the admin endpoints.
-pub const ADMIN_REQUEST_BYTES: usize = 16 << 10;
+pub(crate) const ADMIN_REQUEST_BYTES: usize = 16 << 10;
 
 /// The cap on sizes set by `OTEL_*` variables: spans in the exporter's queue or in a batch, and attributes, events, or
 /// links of a span.
-pub const MAX_TRACE_ITEMS: u32 = 65_536;
+pub(crate) const MAX_TRACE_ITEMS: u32 = 65_536;

@@ -46,7 +46,7 @@ pub fn to_traceparent(span: &Span) -> Option<String> {
 }
 
 /// Sets the parent of `span` from a `traceparent` value (see [`to_traceparent`]). An invalid value is ignored.
-pub fn set_parent_from_traceparent(span: &Span, text: &str) {
+pub(crate) fn set_parent_from_traceparent(span: &Span, text: &str) {
     if let Ok(value) = text.parse() {
         let mut headers = HeaderMap::new();
         headers.insert(TRACEPARENT, value);
@@ -107,16 +107,12 @@ mod otlp {
     }
 }
 
-/// A layer for clients that adds the context of the current span to requests.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct InjectLayer;
-
 /// A layer for servers: requests that carry a context are handled in a span whose parent is the
 /// caller's.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ExtractLayer;
 
-/// See [`InjectLayer`].
+/// A client's channel that adds the context of the current span to requests.
 #[derive(Clone, Debug)]
 pub struct InjectTraceContext<S>(S);
 
@@ -125,17 +121,9 @@ pub struct InjectTraceContext<S>(S);
 pub struct Extract<S>(S);
 
 impl<S> InjectTraceContext<S> {
-    /// A client's channel that adds the context of the current span to requests.
+    /// Wraps a channel.
     pub fn new(inner: S) -> Self {
         Self(inner)
-    }
-}
-
-impl<S> Layer<S> for InjectLayer {
-    type Service = InjectTraceContext<S>;
-
-    fn layer(&self, inner: S) -> InjectTraceContext<S> {
-        InjectTraceContext(inner)
     }
 }
 

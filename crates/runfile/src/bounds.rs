@@ -8,18 +8,18 @@ pub use multibeam_document::bounds::{
 
 /// Longest string after `${...}` is replaced, in bytes. An argument of a Linux process can have
 /// 128 KiB.
-pub const MAX_EXPANDED_BYTES: usize = 64 * 1024;
+pub(crate) const MAX_EXPANDED_BYTES: usize = 64 * 1024;
 
 /// Maximum number of targets (cluster configurations under test) after matrices are expanded. Each target needs its own
 /// processes and report. A nightly matrix of 3 versions × 4 CNIs × 3 proxy modes has 36.
 pub const MAX_TARGETS: usize = 256;
 
 /// Maximum number of clusters per target.
-pub const MAX_CLUSTERS: usize = 64;
+pub(crate) const MAX_CLUSTERS: usize = 64;
 
 /// Maximum total size of all strings after matrices are expanded. Each matrix row gets a copy of the strings in the
 /// `suite` section.
-pub const MAX_RESOLVED_BYTES: usize = 16 * 1024 * 1024;
+pub(crate) const MAX_RESOLVED_BYTES: usize = 16 * 1024 * 1024;
 
 /// Maximum number of failed specs to retry in isolation, to confirm their failures. Each retry counts toward
 /// [`MAX_TARGETS`].

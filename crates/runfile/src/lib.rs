@@ -37,26 +37,21 @@ pub use multibeam_document::human::{ByteSize, HumanDuration, ParseDurationError,
 pub use multibeam_document::{Code, Diagnostic, Diagnostics, Severity, SourcePosition, Styles};
 pub use name::is_label_key;
 pub use name::is_run_or_cluster_name;
-pub use name::{MAX_RUN_OR_CLUSTER_NAME, MAX_TARGET_NAME, is_target_name};
+pub use name::{MAX_RUN_OR_CLUSTER_NAME, is_target_name};
 pub use schema::{schema, schema_text};
-pub use settings::cluster::{
-    AUTO_PROCESSES, Cluster, DEFAULT_PROCESSES, DEFAULT_WORKERS, MAX_PROCESSES, MAX_WORKERS,
-};
+pub use settings::cluster::{AUTO_PROCESSES, Cluster, DEFAULT_PROCESSES, MAX_PROCESSES};
 pub use settings::concurrency::{Concurrency, ConcurrencyRule};
 pub use settings::coverage::{CLUSTER_NAME_PLACEHOLDER, Coverage};
 pub use settings::images::Images;
-pub use settings::limits::{
-    DEFAULT_ATTEMPTS, DEFAULT_CLUSTER_UNREADY_GIVE_UP, DEFAULT_GRACE, DEFAULT_HEARTBEAT,
-    DEFAULT_LEASE, DEFAULT_NO_WORKER_GIVE_UP, DEFAULT_SPOOL_LIMIT, Limits,
-    MIN_HEARTBEATS_PER_LEASE,
-};
+pub use settings::limits::{DEFAULT_SPOOL_LIMIT, Limits};
 pub use settings::plugins::{PluginEntry, PluginList};
 pub use settings::pods::Pods;
 pub use settings::results::{DEFAULT_RESULTS_DIR, Results};
 use settings::run::RawRun;
-pub use settings::run::{API_VERSION, Cleanup, DEFAULT_RUN_NAME, KIND, MAX_SEED, RunFile};
-pub use settings::spec_timeout::{DEFAULT_SPEC_TIMEOUT, SpecTimeoutRule, SpecTimeouts};
-pub use settings::suite::{DEFAULT_SUITE_TIMEOUT, Suite};
+pub(crate) use settings::run::{API_VERSION, KIND};
+pub use settings::run::{Cleanup, DEFAULT_RUN_NAME, RunFile};
+pub use settings::spec_timeout::{SpecTimeoutRule, SpecTimeouts};
+pub use settings::suite::Suite;
 pub use settings::target::Target;
 
 use multibeam_document::Format;

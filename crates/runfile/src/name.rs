@@ -3,7 +3,7 @@
 
 /// Longest name of a target, in characters. Its directory name has at most as many bytes, well
 /// below the 255 of common file systems.
-pub const MAX_TARGET_NAME: usize = 100;
+pub(crate) const MAX_TARGET_NAME: usize = 100;
 
 /// Longest name of a run or a cluster, in characters. This is the limit of a DNS label and of the
 /// value of a Kubernetes label, so that the name can be used there.

@@ -66,7 +66,7 @@ pub use location::{Location, Tls};
 pub use multibeam_aggregator::render::{ReportFeedItem, SpecReportFeed};
 pub use multibeam_model as model;
 pub use multibeam_probe::Mode as ProbeMode;
-pub use multibeam_results::Conclusion;
+pub use multibeam_run_format::Conclusion;
 pub use multibeam_runfile::Mode;
 pub use notice::{Notice, Notices};
 pub use report_dir::ReportDir;

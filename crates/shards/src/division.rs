@@ -79,7 +79,7 @@ impl Division {
     }
 
     /// The texts of the specs of a shard.
-    pub fn specs_of_shard(&self, shard: Shard) -> &[String] {
+    pub(crate) fn specs_of_shard(&self, shard: Shard) -> &[String] {
         self.0.get(shard.number() as usize - 1).map_or(&[], Vec::as_slice)
     }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub const MAX_SHARDS: u32 = 256;
 
 /// The label that the targets of a shard have, so that its results are never taken for those of a whole run.
-pub const SHARD_LABEL: &str = multibeam_results::context::SHARD_LABEL;
+pub const SHARD_LABEL: &str = multibeam_run_format::context::SHARD_LABEL;
 
 /// A part of a run, written `2/4`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ mod status;
 use std::io::Write;
 
 pub use archive::failed_specs;
-use multibeam_results::export::sonobuoy::SONOBUOY_VERSION;
+use multibeam_run_format::export::sonobuoy::SONOBUOY_VERSION;
 use multibeam_runner::run_file::clusters::{
     require_lasting_default_kubeconfig, require_lasting_kubeconfig,
 };

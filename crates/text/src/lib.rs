@@ -10,6 +10,8 @@
 //! | [`Table`] | aligned columns |
 //! | [`junit`] | Multibeam's own findings, for CI systems |
 //! | [`ci`] | escaping the workflow commands of CI runners |
+//! | [`github`], [`markdown`] | escaping for annotations and job summaries |
+//! | [`decode()`] | the text in the bytes of a file |
 //! | [`csv`] | escaping spreadsheet formulas |
 //! | [`shell`] | commands to paste |
 //! | [`release`] | release numbers of Kubernetes |
@@ -19,7 +21,10 @@
 mod causes;
 pub mod ci;
 pub mod csv;
+mod decode;
+pub mod github;
 pub mod junit;
+pub mod markdown;
 mod mask;
 pub mod release;
 mod safe;
@@ -32,6 +37,7 @@ mod width;
 mod words;
 
 pub use causes::format_error_chain;
+pub use decode::{decode, decode_lossy};
 pub use safe::{
     escape_unprintable, escaped, is_unsafe, sanitize_line, sanitize_lines, without_colours,
 };

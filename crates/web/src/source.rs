@@ -8,11 +8,12 @@ use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FetchRequest, FollowRequest, FollowResponse};
-use multibeam_results::layout::{
+use multibeam_rt::endpoints::Endpoints;
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::layout::{
     HTML_REPORT, RunDirectory, TARGET_FILES, is_single_path_component,
 };
-use multibeam_results::summary::Summary;
-use multibeam_rt::endpoints::Endpoints;
+use multibeam_run_format::summary::Summary;
 use multibeam_runner::error::Error;
 use multibeam_runner::files::{private_temp_dir, read_limited};
 use multibeam_runner::location::Location;
@@ -32,7 +33,6 @@ use multibeam_runner::runs::{files as run_files, timeline};
 use multibeam_runner::services::connect;
 use multibeam_runner::services::served::RunClient;
 use multibeam_runner::suites::cache;
-use multibeam_state::RunDirOwner;
 use tokio_util::io::ReaderStream;
 use tonic::Streaming;
 

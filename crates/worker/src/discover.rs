@@ -39,7 +39,8 @@ use multibeam_model::secrets::RedactionContext;
 use multibeam_model::secrets::{InheritedSecrets, Redactor, redact_arguments};
 
 pub(crate) use self::binary::BinaryTraits;
-pub use self::binary::{Binary, check_executable, inspect, inspect_blocking};
+pub(crate) use self::binary::check_executable;
+pub use self::binary::{Binary, inspect, inspect_blocking};
 pub use self::binary::{file_contains_strings, may_fail_in_test_main, tolerates_unknown_flags};
 use self::discoverer::Discoverer;
 pub use self::error::DiscoverError;

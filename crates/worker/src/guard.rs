@@ -17,4 +17,5 @@ mod main;
 pub(crate) mod signals;
 pub(crate) mod tree;
 
-pub use main::{EXEC_COMMAND, GUARD_COMMAND, main};
+pub use main::main;
+pub(crate) use main::{EXEC_COMMAND, GUARD_COMMAND};

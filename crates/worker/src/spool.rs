@@ -13,7 +13,7 @@ use std::path::Path;
 pub const TAIL: usize = 64 * 1024;
 
 /// Where a spool writes to. This is a trait so that tests can simulate a full disk.
-pub trait Sink: Write {}
+pub(crate) trait Sink: Write {}
 
 impl<W: Write> Sink for W {}
 
@@ -28,7 +28,7 @@ pub struct OutputLoss {
 
 /// Accepts any amount of output, and keeps a bounded part.
 #[derive(Debug)]
-pub struct Spool<W> {
+pub(crate) struct Spool<W> {
     sink: W,
     /// How many bytes may still be written to the file.
     remaining: u64,
@@ -42,7 +42,7 @@ impl Spool<File> {
     ///
     /// # Errors
     /// If the file cannot be created.
-    pub fn create(path: &Path, limit: u64) -> io::Result<Self> {
+    pub(crate) fn create(path: &Path, limit: u64) -> io::Result<Self> {
         use std::os::unix::fs::OpenOptionsExt as _;
 
         let mut options = File::options();
@@ -53,12 +53,12 @@ impl Spool<File> {
 
 impl<W: Sink> Spool<W> {
     /// Keeps the first `limit` bytes and the last [`TAIL`].
-    pub fn new(sink: W, limit: u64) -> Self {
+    pub(crate) fn new(sink: W, limit: u64) -> Self {
         Self { sink, remaining: limit, tail: VecDeque::new(), dropped: 0, error: None }
     }
 
     /// Adds output. Never fails, but may block on a disk write.
-    pub fn push(&mut self, bytes: &[u8]) {
+    pub(crate) fn push(&mut self, bytes: &[u8]) {
         let head = usize::try_from(self.remaining).unwrap_or(usize::MAX).min(bytes.len());
         let (head, rest) = bytes.split_at(head);
         if self.error.is_none() && !head.is_empty() {
@@ -83,14 +83,14 @@ impl<W: Sink> Spool<W> {
     }
 
     /// The output that is lost so far, if any.
-    pub fn loss(&self) -> Option<OutputLoss> {
+    pub(crate) fn loss(&self) -> Option<OutputLoss> {
         let error = self.error.as_ref().map(ToString::to_string);
         (self.dropped > 0 || error.is_some()).then_some(OutputLoss { bytes: self.dropped, error })
     }
 
     /// Reads `source` to its end. A read error counts as the end. Calls `on_first_loss` when output is lost for the
     /// first time.
-    pub fn drain(&mut self, mut source: impl Read, on_first_loss: impl FnOnce(OutputLoss)) {
+    pub(crate) fn drain(&mut self, mut source: impl Read, on_first_loss: impl FnOnce(OutputLoss)) {
         let mut buffer = vec![0; 64 * 1024];
         let mut on_first_loss = Some(on_first_loss);
         loop {
@@ -112,7 +112,7 @@ impl<W: Sink> Spool<W> {
     }
 
     /// Writes the buffered tail, and returns the sink and the total loss. Output written before an error is kept.
-    pub fn finish(mut self) -> (W, Option<OutputLoss>) {
+    pub(crate) fn finish(mut self) -> (W, Option<OutputLoss>) {
         if let Some(error) = &self.error {
             let note = format!("\n[multibeam: output lost: {error}]\n");
             // The disk may have space again. If it does not, the returned `OutputLoss` still reports the error.
@@ -134,7 +134,7 @@ impl<W: Sink> Spool<W> {
 }
 
 /// The last `length` bytes of a spool file, with invalid UTF-8 replaced; empty if there is no file.
-pub fn read_tail(path: &Path, length: u64) -> String {
+pub(crate) fn read_tail(path: &Path, length: u64) -> String {
     use std::io::{Seek as _, SeekFrom};
 
     let read = || -> io::Result<Vec<u8>> {

@@ -13,11 +13,11 @@ use std::time::{Duration, Instant};
 use multibeam::args::ColorChoice;
 use multibeam::terminal::Style;
 use multibeam::view::{LiveView, PlainView, View};
+use multibeam_live_view::summary::render_summary;
 use multibeam_model::event::Event;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
-use multibeam_results::summary::Summary;
-use multibeam_view::summary::render_summary;
+use multibeam_run_format::summary::Summary;
 
 const TICK: Duration = Duration::from_millis(200);
 

@@ -7,7 +7,7 @@ use multibeam_model::incident::{Incident, OutputCut};
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{AttemptId, ClusterId, SpecIndex, TargetId};
-use multibeam_results::run_json::{CutOutputJson, RefusedWorkerJson};
+use multibeam_run_format::run_json::{CutOutputJson, RefusedWorkerJson};
 
 /// The workers that were excluded from a target. An incident without a reason withdraws an exclusion, and is left out.
 pub(super) fn refused_workers(

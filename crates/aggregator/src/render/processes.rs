@@ -5,7 +5,7 @@ use multibeam_model::TargetId;
 use multibeam_model::command::SuiteNode;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
-use multibeam_results::run_json::FailedProcessJson;
+use multibeam_run_format::run_json::FailedProcessJson;
 
 use super::incidents::cluster_name;
 use super::{PayloadError, read_report};

@@ -17,11 +17,11 @@ use multibeam_model::{
     ClusterId, LossCause, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp,
     idle_waits,
 };
-use multibeam_results::run_json::{
+use multibeam_run_format::run_json::{
     CleanedJson, ForecastJson, LostAttemptJson, RunJson, SessionJson, SpecStateJson, SpecsJson,
     SuiteJson, TargetJson,
 };
-use multibeam_results::stored::UNCERTIFIED_REASON;
+use multibeam_run_format::stored::UNCERTIFIED_REASON;
 use multibeam_shards::Shard;
 use multibeam_text::truncate_to_bytes;
 

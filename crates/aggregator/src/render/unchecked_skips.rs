@@ -7,7 +7,7 @@ use multibeam_model::record::RunRecord;
 use multibeam_model::round::Round;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{ClusterId, TargetId};
-use multibeam_results::triage::UncheckedSkips;
+use multibeam_run_format::triage::UncheckedSkips;
 
 use super::incidents::cluster_name;
 

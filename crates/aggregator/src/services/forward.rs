@@ -24,7 +24,7 @@ use crate::handle::LedgerHandle;
 const FORWARDED_METADATA_KEY: &str = "multibeam-forwarded";
 
 /// The response metadata key for the leader's address.
-pub const LEADER_METADATA_KEY: &str = "multibeam-leader";
+pub(crate) const LEADER_METADATA_KEY: &str = "multibeam-leader";
 
 /// Opens a channel to a member by its address. It need not be connected yet.
 pub type Connect = Arc<dyn Fn(&str) -> Result<Channel, Status> + Send + Sync>;

@@ -32,13 +32,13 @@ impl DiskSpace {
     }
 
     /// Whether free space is below the reserve, so that nothing large should be written.
-    pub fn is_below_reserve(&self) -> bool {
+    pub(crate) fn is_below_reserve(&self) -> bool {
         self.free < self.reserve()
     }
 
     /// Whether free space exceeds the reserve by at least 25%. The margin keeps a disk near the limit from flapping
     /// between nearly full and normal.
-    pub fn is_well_above_reserve(&self) -> bool {
+    pub(crate) fn is_well_above_reserve(&self) -> bool {
         self.free >= self.reserve() + self.reserve() / 4
     }
 

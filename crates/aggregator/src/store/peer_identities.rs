@@ -75,12 +75,12 @@ impl PeerIdentities {
     }
 
     /// The id of this member's directory.
-    pub fn own_directory_id(&self) -> u64 {
+    pub(crate) fn own_directory_id(&self) -> u64 {
         self.lock().own
     }
 
     /// The id of a member's directory, if it is known.
-    pub fn directory_id_of(&self, node: NodeId) -> Option<u64> {
+    pub(crate) fn directory_id_of(&self, node: NodeId) -> Option<u64> {
         self.lock().others.get(&node).copied()
     }
 
@@ -89,7 +89,11 @@ impl PeerIdentities {
     ///
     /// # Errors
     /// If it cannot be recorded.
-    pub fn check_directory_id(&self, node: NodeId, directory_id: u64) -> Result<bool, StoreError> {
+    pub(crate) fn check_directory_id(
+        &self,
+        node: NodeId,
+        directory_id: u64,
+    ) -> Result<bool, StoreError> {
         let mut ids = self.lock();
         if let Some(recorded) = ids.others.get(&node) {
             return Ok(*recorded == directory_id);

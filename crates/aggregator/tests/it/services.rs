@@ -230,7 +230,7 @@ async fn run_json_summarizes_the_run() {
     let mut served = serve().await;
     mixed_run(&served).await;
     let text = fetch(&mut served, None, "run.json").await.unwrap();
-    let run: multibeam_results::RunJson = serde_json::from_str(&text).unwrap();
+    let run: multibeam_run_format::RunJson = serde_json::from_str(&text).unwrap();
     assert_eq!((run.format, run.verdict), (1, Some(Verdict::Incomplete)));
     assert_eq!(run.not_certifiable, ["v1.36 / cilium: incomplete"]);
     let target = &run.targets[0];

@@ -194,7 +194,7 @@ impl SelectionArgs {
 /// Removes each `--focus`, `--skip`, and `--label-filter` with an empty value. Scripts pass `--skip="$SKIP"`, and
 /// Ginkgo treats an empty value as no filter. Call this before parsing, or clap reports that the empty filter conflicts
 /// with flags such as `--mode`.
-pub fn without_empty_filters(args: Vec<OsString>) -> Vec<OsString> {
+pub(crate) fn without_empty_filters(args: Vec<OsString>) -> Vec<OsString> {
     let mut kept = Vec::new();
     let mut args = args.into_iter().peekable();
     while let Some(arg) = args.next() {

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use multibeam_results::summary::Summary;
+use multibeam_run_format::summary::Summary;
 use multibeam_runner::page;
 use multibeam_runner::runs::access::{RunAccess, ensure_no_other_host_writes};
 use multibeam_runner::runs::conclusion::{fetch_conclusion, read_conclusion};

@@ -2,9 +2,9 @@
 
 use std::io::{self, Write as _};
 
-use multibeam_certification::bundle::{Settings, SubmissionOutcome, create_submissions};
 use multibeam_conformance::report::{self, Format};
 use multibeam_conformance::{Verdict, VerificationReport};
+use multibeam_submission::bundle::{Settings, SubmissionOutcome, create_submissions};
 use serde::Serialize;
 
 use crate::args::{BundleArgs, ColorChoice};

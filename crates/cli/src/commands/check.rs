@@ -1,7 +1,5 @@
 //! `multibeam check`: validates a run file or product file.
 
-use multibeam_bundle::{example_keys, is_product_file, parse};
-use multibeam_certification::bundle::warn_about_example_values;
 use multibeam_runfile::{self as runfile, Diagnostics};
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::error::OrFail as _;
@@ -9,6 +7,8 @@ use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::load::{LoadedRunFile, SourceFile, load_source, validate_run_file};
 use multibeam_runner::suites::unfiltered::reject_unfiltered_targets;
 use multibeam_runner::{Error, ErrorKind};
+use multibeam_submission::bundle::warn_about_example_values;
+use multibeam_submission::{example_keys, is_product_file, parse};
 
 use crate::args::{CheckArgs, SchemaOf};
 use crate::error::{CliError, Exit};
@@ -25,7 +25,7 @@ pub(super) fn run(args: &CheckArgs) -> Result<Exit, CliError> {
         // clap makes sure that there is either a file or `--schema`.
         print_text(&match args.schema.unwrap_or(SchemaOf::Run) {
             SchemaOf::Run => runfile::schema_text(),
-            SchemaOf::Product => multibeam_bundle::schema_text(),
+            SchemaOf::Product => multibeam_submission::schema_text(),
         })?;
         return Ok(Exit::SUCCESS);
     };

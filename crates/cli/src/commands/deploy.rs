@@ -1,7 +1,7 @@
 //! `multibeam deploy`: generates Kubernetes manifests and certificates for the services.
 
-use multibeam_deploy::{DeployOptions, GeneratedSite};
 use multibeam_runner::services::site::apply_commands;
+use multibeam_services::deploy::{DeployOptions, GeneratedSite};
 use multibeam_text::join_with_and;
 use multibeam_text::shell::flag_with_value;
 
@@ -16,7 +16,7 @@ pub(super) async fn run(args: DeployArgs) -> Result<Exit, CliError> {
     let options =
         DeployOptions { file, clusters: (&clusters).into(), image, schedule, output_dir: to };
     let GeneratedSite { clusters, run_file, run_name, delete_commands, expiry } =
-        multibeam_deploy::write_site(&options, &stderr_notices()).await?;
+        multibeam_services::deploy::write_site(&options, &stderr_notices()).await?;
     let output_dir = options.output_dir.to_string_lossy();
     let endpoint = flag_with_value("--endpoint", &output_dir);
     let mut text =

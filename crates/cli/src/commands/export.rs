@@ -1,8 +1,8 @@
 //! `multibeam export`: converts results to the formats of Sonobuoy or TestGrid.
 
-use multibeam_results::TargetJson;
-use multibeam_results::export::ExportMetadata;
-use multibeam_results::plugins::PLUGINS;
+use multibeam_run_format::TargetJson;
+use multibeam_run_format::export::ExportMetadata;
+use multibeam_run_format::plugins::PLUGINS;
 use multibeam_runner::runs::export::{sonobuoy_archive, write_testgrid_build};
 use multibeam_runner::runs::read::RunResults;
 

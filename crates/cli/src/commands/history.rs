@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use multibeam_conformance::catalog::Catalog;
-use multibeam_history::{History, Labels, file};
+use multibeam_durations::{History, Labels, file};
 use multibeam_model::spec_text::lowercase_without_tags;
 use multibeam_runner::files::write_file;
 use multibeam_runner::history::{DurationImport, HistoryStore, ImportError, import_spec_durations};

@@ -13,7 +13,7 @@ pub(super) fn run(args: &InitArgs) -> Result<Exit, CliError> {
         Example::Minimal => runfile::example_text(runfile::Example::Minimal),
         Example::Matrix => runfile::example_text(runfile::Example::Matrix),
         Example::Certification => runfile::example_text(runfile::Example::Certification),
-        Example::Product => multibeam_bundle::EXAMPLE,
+        Example::Product => multibeam_submission::EXAMPLE,
         Example::Pods => multibeam_kubernetes::pods::ADMIN_SETUP_MANIFESTS,
     })?;
     Ok(Exit::SUCCESS)

@@ -9,9 +9,9 @@ use multibeam_coordinator::plan::{
     forecast_scenario, has_mostly_guessed_durations, plan_with_built_in_limits,
     relative_duration_spreads, target_hints,
 };
+use multibeam_durations::DurationEstimator;
 use multibeam_forecast::{Environment, Forecast, Scenario, SimulatedRun};
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_history::DurationEstimator;
 use multibeam_model::TargetId;
 use multibeam_model::idle_waits;
 use multibeam_model::load::Load;

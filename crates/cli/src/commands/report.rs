@@ -3,12 +3,12 @@
 use std::io::Write as _;
 use std::path::Path;
 
+use multibeam_live_view::job::{job_annotations, job_summary_markdown};
 use multibeam_runner::Location;
 use multibeam_runner::page::read_report;
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::status::job_summary;
 use multibeam_runner::runs::write::ResultsWriter;
-use multibeam_view::job::{job_annotations, job_summary_markdown};
 
 use crate::args::ReportArgs;
 use crate::error::{CliError, Exit};

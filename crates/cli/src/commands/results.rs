@@ -2,7 +2,7 @@
 
 use multibeam_model::Timestamp;
 use multibeam_model::status::RunStatus;
-use multibeam_results::summary::RunState;
+use multibeam_run_format::summary::RunState;
 use multibeam_runner::runs::conclusion::read_conclusion;
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::summarize::{summarize_best_effort, summarize_results};

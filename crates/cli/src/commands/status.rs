@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use multibeam_model::event::EVENT_FORMAT;
 use multibeam_model::status::RunStatus;
-use multibeam_results::summary::{RunState, SpecResultCounts, Summary};
+use multibeam_run_format::summary::{RunState, SpecResultCounts, Summary};
 use multibeam_runner::Conclusion;
 use multibeam_runner::runs::access::RunAccess;
 use multibeam_runner::runs::conclusion::fetch_conclusion;

@@ -1,9 +1,9 @@
 //! `multibeam stop`: stops a local run so that it can be resumed.
 
-use multibeam_results::layout::RunDirectory;
+use multibeam_run_dir::{Activity, Phase, observe_phase};
+use multibeam_run_format::layout::RunDirectory;
 use multibeam_runner::runs::paste::{RunAt, format_command};
 use multibeam_runner::runs::stop::stop;
-use multibeam_state::{Activity, Phase, observe_phase};
 
 use crate::args::StopArgs;
 use crate::error::{CliError, Exit};

@@ -9,10 +9,10 @@ use std::process::{Child, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use multibeam_kubernetes::host::Executable;
-use multibeam_results::layout::RunDirectory;
 use multibeam_rt::drain::Signals;
+use multibeam_run_dir::{Activity, Phase, observe_phase};
+use multibeam_run_format::layout::RunDirectory;
 use multibeam_runner::runs::paste::{RunAt, format_command};
-use multibeam_state::{Activity, Phase, observe_phase};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 

@@ -5,8 +5,8 @@ use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use multibeam_files::{BROKEN_PIPE_EXIT_STATUS, output};
+use multibeam_html::short_duration;
 use multibeam_model::status::RunStatus;
-use multibeam_pages::short_duration;
 use multibeam_rt::drain::SignalDebouncer;
 use multibeam_runner::{Control, Event, Handle};
 use tokio::signal::unix::{Signal, SignalKind, signal};

@@ -1,15 +1,15 @@
 //! Follows a run that belongs to another process or to a coordinator service.
 
+use multibeam_live_view::layout::render_full_status;
 use multibeam_model::status::RunStatus;
-use multibeam_results::summary::Summary;
 use multibeam_rt::drain::Signals;
+use multibeam_run_dir::{Activity, FinishingStep, Phase, observe_phase};
+use multibeam_run_format::summary::Summary;
 use multibeam_runner::runs::access::{RunAccess, wait_while_phase};
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::fetch_current_status;
 use multibeam_runner::services::served::RunClient;
 use multibeam_runner::{Notice, Notices, await_retries};
-use multibeam_state::{Activity, FinishingStep, Phase, observe_phase};
-use multibeam_view::layout::render_full_status;
 
 use super::follow::follow_read_only;
 use super::last_json_line::LastJsonLine;

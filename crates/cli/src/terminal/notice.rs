@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use multibeam_files::output::Stderr;
+use multibeam_live_view::Style;
 use multibeam_runfile::Styles;
 use multibeam_text::{ci, sanitize_lines};
-use multibeam_view::Style;
 
 use crate::args::ColorChoice;
 

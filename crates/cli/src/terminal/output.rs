@@ -4,8 +4,8 @@ use std::fmt;
 use std::io::{self, BufWriter, IsTerminal as _, Write as _};
 
 use multibeam_files::output::Stdout;
+use multibeam_live_view::Style;
 use multibeam_text::ci::CiEscapingWriter;
-use multibeam_view::Style;
 
 use crate::args::ColorChoice;
 

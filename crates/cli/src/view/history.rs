@@ -6,7 +6,7 @@ pub(crate) mod text;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use multibeam_history::{History, Labels, RobustStats, SpecSamples, robust_stats};
+use multibeam_durations::{History, Labels, RobustStats, SpecSamples, robust_stats};
 use multibeam_model::spec_text::matches_query;
 
 /// Selects the durations to list.

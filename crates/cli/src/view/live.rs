@@ -11,13 +11,13 @@ use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use multibeam_files::{BlockingWriter, output};
+use multibeam_live_view::layout::render_live_view;
+use multibeam_live_view::narrator::{Narrator, Note};
 use multibeam_model::event::Event;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
-use multibeam_results::summary::Summary;
+use multibeam_run_format::summary::Summary;
 use multibeam_text::ci::escape_ci_commands;
-use multibeam_view::layout::render_live_view;
-use multibeam_view::narrator::{Narrator, Note};
 
 use super::run_view::{View, stop_message};
 use crate::terminal::{Line, Role, Style, width as width_of};

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::Duration;
 
+use multibeam_live_view::eta;
+use multibeam_live_view::narrator::{Narrator, Note, queue_wait_text};
 use multibeam_model::event::{Event, EventKind};
 use multibeam_model::ids::TargetId;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
-use multibeam_results::summary::SpecResultCounts;
+use multibeam_run_format::summary::SpecResultCounts;
 use multibeam_text::count;
-use multibeam_view::eta;
-use multibeam_view::narrator::{Narrator, Note, queue_wait_text};
 
 use super::run_view::{View, stop_message};
 use crate::terminal::{Line, Role, Style, elapsed_between, format_elapsed, sanitize_line, width};

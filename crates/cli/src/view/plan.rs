@@ -10,12 +10,12 @@ pub(crate) mod text;
 
 use std::collections::BTreeMap;
 
+use multibeam_durations::{DurationEstimator, EstimateBasis};
 use multibeam_forecast::{
     Environment, Forecast, GroupExecution, ProcessOverheads, Scenario, TargetForecast,
     TargetScenario,
 };
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_history::{DurationEstimator, EstimateBasis};
 use multibeam_model::run::RunSpec;
 use multibeam_model::{ClusterId, ProcessId};
 

@@ -6,12 +6,12 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use multibeam_live_view::fixture::{ScriptedRun, at, busy_run};
 use multibeam_model::event::{Event, EventKind, Work};
 use multibeam_model::ids::{ClusterId, SessionId, TargetId};
 use multibeam_model::outcome::{LossCause, NotRunCause, ProcessEnd, SpecState, Verdict};
 use multibeam_model::plan::InitialForecast;
 use multibeam_model::status::RunStatus;
-use multibeam_view::fixture::{ScriptedRun, at, busy_run};
 
 use super::json::JsonView;
 use super::live::Size;
@@ -370,7 +370,7 @@ fn the_live_view_redraws_in_place_below_persistent_notes() {
         assert!(text.contains("!") && text.contains("will be run again"), "{text}");
         let note = text.find("press Ctrl-C again").unwrap();
         assert!(note < text.find("nightly  20260101").unwrap(), "{text}");
-        let expected = multibeam_view::layout::render_live_view(
+        let expected = multibeam_live_view::layout::render_live_view(
             &live(&status),
             at(75.0),
             97,
@@ -450,12 +450,12 @@ fn wrap(line: &str, columns: usize) -> Vec<String> {
     chars.chunks(columns).map(|chunk| chunk.iter().collect()).collect()
 }
 
-fn live(status: &RunStatus) -> multibeam_results::summary::Summary<'_> {
-    multibeam_results::summary::Summary::from_live_status(std::borrow::Cow::Borrowed(status))
+fn live(status: &RunStatus) -> multibeam_run_format::summary::Summary<'_> {
+    multibeam_run_format::summary::Summary::from_live_status(std::borrow::Cow::Borrowed(status))
 }
 
 /// The summary of a run that has no result files.
 fn summary(status: &RunStatus, results: Option<&str>, style: Style) -> String {
     let (details, report) = Default::default();
-    multibeam_view::summary::render_summary(&live(status), &details, &report, results, style)
+    multibeam_live_view::summary::render_summary(&live(status), &details, &report, results, style)
 }

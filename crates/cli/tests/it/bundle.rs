@@ -109,7 +109,7 @@ fn three_releases_become_three_submissions() {
         assert!(text.contains(&format!("bundle/{release}/turbo  verified\n")), "{text}");
         assert!(text.contains(&format!("wrote bundle/{release}/turbo\n")), "{text}");
         expected.extend(
-            multibeam_bundle::SUBMISSION_FILES.map(|name| format!("{release}/turbo/{name}")),
+            multibeam_submission::SUBMISSION_FILES.map(|name| format!("{release}/turbo/{name}")),
         );
         expected
             .extend(["title.txt", "body.md"].map(|f| format!("pull-requests/{release}-turbo/{f}")));

@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 
 use maud::{Markup, html};
-use multibeam_model::markdown::code;
-use multibeam_pages::{Column, State, card, collapsible, escape_unprintable, table};
+use multibeam_html::{Column, State, card, collapsible, escape_unprintable, table};
 use multibeam_reader::roster::SkippedSpecs;
+use multibeam_text::markdown::code;
 use multibeam_text::plural;
 use multibeam_text::to_sentence;
 
@@ -66,7 +66,7 @@ fn spec_label(spec: &StoppedSpec) -> String {
 }
 
 /// The skip reason of a group, or a placeholder if its specs gave none.
-pub fn skip_reason_text(group: &SkippedSpecs) -> &str {
+pub(crate) fn skip_reason_text(group: &SkippedSpecs) -> &str {
     if group.reason.is_empty() { "no reason is given" } else { &group.reason }
 }
 

@@ -5,7 +5,7 @@
 mod tests;
 
 use maud::{Markup, html};
-use multibeam_pages::{
+use multibeam_html::{
     Column, Page, State, badge, card, code_block, collapsible, definition_list, escape_unprintable,
     filter_input, state_cell, table, verdict_banner,
 };

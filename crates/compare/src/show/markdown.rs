@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use multibeam_model::markdown::{code, code_block};
+use multibeam_text::markdown::{code, code_block};
 
 use super::words::{self, count};
 use crate::compare::{Comparison, FailureGroup};

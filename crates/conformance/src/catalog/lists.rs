@@ -11,7 +11,7 @@ use multibeam_files::read_at_most;
 use super::diff::diff;
 use super::{Catalog, CatalogOrigin, OutdatedLists, age, built_in};
 use crate::limits::MAX_SMALL_FILE_BYTES;
-use crate::{MinorRelease, Release, text};
+use crate::{MinorRelease, Release};
 
 /// The known lists of required tests. The default has only the built-in ones.
 #[derive(Debug, Clone, Default)]
@@ -87,7 +87,7 @@ impl KnownCatalogs {
     }
 
     /// The built-in list of a release, or else the newest one from Kubernetes' own registry.
-    pub fn official_list(&self, minor: MinorRelease) -> Option<Catalog> {
+    pub(crate) fn official_list(&self, minor: MinorRelease) -> Option<Catalog> {
         let mut cached = self.official.iter().rev().filter(|release| release.minor == minor);
         cached.find_map(|release| self.read(*release)).or_else(|| Catalog::built_in(minor))
     }
@@ -207,7 +207,11 @@ impl KnownCatalogs {
     fn read(&self, release: Release) -> Option<Catalog> {
         let file = File::open(self.path(*self.cached.get(&release)?)).ok()?;
         let bytes = read_at_most(file, MAX_SMALL_FILE_BYTES).ok()??;
-        Catalog::parse(CatalogOrigin::Binary(release.to_string()), &text::decode_lossy(&bytes)).ok()
+        Catalog::parse(
+            CatalogOrigin::Binary(release.to_string()),
+            &multibeam_text::decode_lossy(&bytes),
+        )
+        .ok()
     }
 }
 

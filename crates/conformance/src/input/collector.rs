@@ -15,7 +15,6 @@ use crate::junit::{Junit, JunitError};
 use crate::limits::{MAX_ENTRIES, MAX_SMALL_FILE_BYTES, MAX_TOTAL_PATH_BYTES};
 use crate::log::{Log, LogError};
 use crate::product::{Product, ProductError};
-use crate::text;
 
 /// The purpose of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -312,7 +311,7 @@ fn parse_into(
         FileRole::RequiredTests => {
             let parsed = match read_at_most(input, MAX_SMALL_FILE_BYTES).map_err(io_error)? {
                 Some(bytes) => {
-                    Catalog::parse(CatalogOrigin::File(path), &text::decode_lossy(&bytes))
+                    Catalog::parse(CatalogOrigin::File(path), &multibeam_text::decode_lossy(&bytes))
                 }
                 None => Err(CatalogError::Size),
             };
@@ -321,7 +320,7 @@ fn parse_into(
         FileRole::Readme => {
             // The start of a long README is enough.
             let bytes = read_head(input, MAX_SMALL_FILE_BYTES).map_err(io_error)?;
-            let text = text::decode_lossy(&bytes).into_owned();
+            let text = multibeam_text::decode_lossy(&bytes).into_owned();
             evidence.readme = Some((name, Readme { text }));
         }
     }

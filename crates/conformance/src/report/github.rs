@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use multibeam_model::github;
+use multibeam_text::github;
 
 use super::outdated_warning;
 use super::paint::printable;

@@ -217,7 +217,8 @@ rules! {
 
 impl Rule {
     /// The rule with this name.
-    pub fn from_id(id: &str) -> Option<Self> {
+    #[cfg(test)]
+    pub(crate) fn from_id(id: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|rule| rule.info().id == id)
     }
 }

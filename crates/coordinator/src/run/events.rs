@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use multibeam_durations::should_record_duration;
 use multibeam_ginkgo::catalog::SpecIndex;
 use multibeam_ginkgo::disposition::SpecDisposition;
-use multibeam_history::should_record_duration;
 use multibeam_model::event::EventKind;
 use multibeam_model::link::ProcessEvent;
 use multibeam_model::{AttemptId, ClusterId, ProcessId, SpecState};

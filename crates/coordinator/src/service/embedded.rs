@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use multibeam_history::History;
+use multibeam_durations::History;
 use multibeam_model::run::{RunSpec, SuiteSpec};
 use multibeam_model::{RunId, Timestamp};
 use tokio::sync::watch;

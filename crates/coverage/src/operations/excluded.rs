@@ -15,7 +15,7 @@ const TABLE: &str = include_str!("../../data/not-eligible.tsv");
 
 /// An operation that needs no conformance test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ExcludedOperation {
+pub(crate) struct ExcludedOperation {
     /// Its name.
     pub operation: &'static str,
     /// Whether the exemption is only temporary.
@@ -28,7 +28,7 @@ pub struct ExcludedOperation {
 
 /// The operations that need no conformance test in a release. A release without its own list uses the list of the next
 /// newer release that has one, or else the newest list.
-pub fn excluded_operations(release: MinorRelease) -> Vec<ExcludedOperation> {
+pub(crate) fn excluded_operations(release: MinorRelease) -> Vec<ExcludedOperation> {
     let Some(list) = exclusion_list_release(release) else { return Vec::new() };
     let entries = rows().filter_map(|row| match row[..] {
         [operation, kind, releases, reason, link]

@@ -1,6 +1,6 @@
 //! Renders the chart and table of how many API operations each Kubernetes release added and covered.
 
-use multibeam_pages::{Column, Markup, State, badge, html, table};
+use multibeam_html::{Column, Markup, State, badge, html, table};
 
 use crate::answers::Progress;
 

@@ -119,7 +119,7 @@ impl Node {
     }
 
     /// Describes the node for a message of the form "expected X, found Y".
-    pub fn describe_type(&self) -> &'static str {
+    pub(crate) fn describe_type(&self) -> &'static str {
         self.node_type().description()
     }
 

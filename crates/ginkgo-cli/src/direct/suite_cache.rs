@@ -5,11 +5,11 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::render::MemorySource;
+use multibeam_html_report::foreign;
+use multibeam_html_report::input::Run;
+use multibeam_html_report::page::render_standalone;
 use multibeam_model::outcome::Verdict;
-use multibeam_report::foreign;
-use multibeam_report::input::Run;
-use multibeam_report::page::render_standalone;
-use multibeam_results::layout::HTML_REPORT;
+use multibeam_run_format::layout::HTML_REPORT;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::files::{read_limited, write_creating_dirs};
 use multibeam_runner::{Error, ErrorKind, Notices, clock};

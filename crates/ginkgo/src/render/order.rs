@@ -7,7 +7,7 @@ use crate::report::GoTime;
 
 /// Spec indices in log order. Unselected specs come first, in report order. All others follow by end time. A spec
 /// without an end time, such as one skipped after a failure in its Ordered container, is sorted by its start time.
-pub fn log_order<S: ReportSource + ?Sized>(source: &S) -> Vec<usize> {
+pub(crate) fn log_order<S: ReportSource + ?Sized>(source: &S) -> Vec<usize> {
     let mut order: Vec<usize> = (0..source.len()).collect();
     order.sort_by(|&a, &b| {
         let (a, b) = (source.summary(a), source.summary(b));
@@ -28,7 +28,10 @@ fn end_or_start<'a>(end: &'a GoTime, start: &'a GoTime) -> &'a GoTime {
 
 /// Spec indices in JUnit order: by full text, then by start time, as in Kubernetes' test framework. Ties keep the
 /// report order.
-pub fn junit_order<S: ReportSource + ?Sized>(source: &S, dialect: ReportDialect) -> Vec<usize> {
+pub(crate) fn junit_order<S: ReportSource + ?Sized>(
+    source: &S,
+    dialect: ReportDialect,
+) -> Vec<usize> {
     let texts: Vec<String> =
         (0..source.len()).map(|index| source.summary(index).full_text(dialect.version())).collect();
     let mut order: Vec<usize> = (0..source.len()).collect();

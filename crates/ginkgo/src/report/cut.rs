@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use thiserror::Error;
 
 /// The name of the report entry that lists what was removed.
-pub const TRUNCATION_ENTRY_NAME: &str = "Multibeam has cut this report";
+pub(crate) const TRUNCATION_ENTRY_NAME: &str = "Multibeam has cut this report";
 
 /// Maximum JSON nesting. Ginkgo's reports have fewer than ten levels.
 const MAX_DEPTH: usize = 64;

@@ -10,7 +10,7 @@ pub fn seconds(nanos: i64) -> f64 {
 
 /// Rounds to the nearest millisecond, with halves away from zero. The result is limited to the range of an
 /// `i64`.
-pub fn round_to_millis(nanos: i64) -> i64 {
+pub(crate) fn round_to_millis(nanos: i64) -> i64 {
     let remainder = (nanos % MILLISECOND).abs();
     let truncated = if nanos < 0 { nanos + remainder } else { nanos - remainder };
     if remainder * 2 < MILLISECOND {

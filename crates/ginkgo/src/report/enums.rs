@@ -172,7 +172,7 @@ string_enum! {
 
 impl SpecEventType {
     /// Whether only `-vv` shows events of this type.
-    pub fn is_very_verbose(self) -> bool {
+    pub(crate) fn is_very_verbose(self) -> bool {
         matches!(self, Self::ByEnd | Self::NodeStart | Self::NodeEnd)
     }
 }

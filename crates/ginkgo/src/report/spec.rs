@@ -184,7 +184,7 @@ impl SpecReport {
     }
 
     /// All semantic version constraints, outermost first, without duplicates.
-    pub fn sem_ver_constraints(&self) -> Vec<&str> {
+    pub(crate) fn sem_ver_constraints(&self) -> Vec<&str> {
         flatten_unique(
             &self.container_hierarchy_sem_ver_constraints,
             &self.leaf_node_sem_ver_constraints,
@@ -264,7 +264,7 @@ impl ProgressReport {
 
 impl Goroutine {
     /// Whether one of the goroutine's calls is marked as interesting.
-    pub fn has_highlights(&self) -> bool {
+    pub(crate) fn has_highlights(&self) -> bool {
         self.stack.iter().any(|call| call.highlight)
     }
 }

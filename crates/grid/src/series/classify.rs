@@ -53,7 +53,7 @@ pub(super) struct TestClassifier<'a> {
 
 impl State {
     /// Whether the test fails consistently.
-    pub fn fails_consistently(self) -> bool {
+    pub(crate) fn fails_consistently(self) -> bool {
         matches!(self, Self::Steady { .. })
     }
 }

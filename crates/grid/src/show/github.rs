@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use multibeam_compare::show::gaps::{describe_stop_cause, stopped_specs_headline};
-use multibeam_model::github::{escape_legacy_commands, escape_message, escape_property};
+use multibeam_text::github::{escape_legacy_commands, escape_message, escape_property};
 use multibeam_text::{escape_unprintable, sanitize_line};
 
 use super::words;

@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use multibeam_compare::show::gaps;
-use multibeam_model::spec_text::sig;
-use multibeam_pages::{
+use multibeam_html::{
     Column as Heading, Markup, Page, State as CellState, badge, card, code_block, collapsible,
     escape_unprintable, filter_input, html, short_duration, sparkline, state_cell, table,
     verdict_banner,
 };
+use multibeam_model::spec_text::sig;
 use multibeam_text::join_with_and;
 use multibeam_text::to_sentence;
 pub use urls::{encode_url_component, relative_url};

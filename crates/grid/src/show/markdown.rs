@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use multibeam_compare::show::gaps;
-use multibeam_model::markdown::{cell, code, code_block};
 use multibeam_text::capitalize_first;
+use multibeam_text::markdown::{cell, code, code_block};
 
 use super::words::{self, count};
 use crate::digest::{NewFailureGroup, TestClassification};

@@ -80,7 +80,7 @@ impl GateReport {
 }
 
 /// Describes a test's recent results.
-pub fn describe_test(digest: &TestDigest) -> String {
+pub(crate) fn describe_test(digest: &TestDigest) -> String {
     let since = digest.since.as_deref().unwrap_or_default();
     match digest.kind {
         TestClassification::Failing => {

@@ -77,7 +77,7 @@ impl RegistryAccess {
 
     /// Calls `pause` instead of sleeping between retries.
     #[must_use]
-    pub fn pausing_with(self, pause: impl Fn(Duration) + Send + Sync + 'static) -> Self {
+    pub(crate) fn pausing_with(self, pause: impl Fn(Duration) + Send + Sync + 'static) -> Self {
         let sleep = move |time| {
             pause(time);
             std::future::ready(()).boxed()

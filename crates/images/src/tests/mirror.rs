@@ -6,8 +6,8 @@ use std::path::Path;
 use multibeam_fixtures::{ClosedPort, ImageRegistry};
 use tempfile::tempdir;
 
+use super::fetch_suite_files;
 use crate::error::ImageError;
-use crate::fetch_suite_files;
 use crate::mirror::{
     MirrorOutcome, MirrorRequest, MirrorTarget, images_in, mirror_with, plan_copies,
 };

@@ -10,12 +10,12 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
+use super::fetch_suite_files_with;
 use crate::cache::SuiteFiles;
 use crate::error::ImageError;
 use crate::mirror::{MirrorRequest, MirrorTarget, mirror_with};
 use crate::registry::RegistryAccess;
 use crate::source::SuiteSource;
-use crate::suite::fetch_suite_files_with;
 use crate::tests::build::{Image, LayerCompression, architectures, archive, digest};
 use crate::tests::server::{Fault, Server};
 use crate::tests::suite::{RELEASE, assert_works, published};

@@ -8,11 +8,11 @@ use std::sync::Mutex;
 use multibeam_fixtures::{ClosedPort, SmallDisk};
 use tempfile::tempdir;
 
+use super::{fetch_suite_files, fetch_suite_files_with};
 use crate::cache::SuiteFiles;
 use crate::error::ImageError;
 use crate::extract::SuiteFetchProgress;
 use crate::source::SuiteSource;
-use crate::suite::{fetch_suite_files, fetch_suite_files_with};
 use crate::tests::build::{Image, LayerCompression, architectures, archive, compress, digest};
 use crate::tests::server::{Fault, Server, without_pauses};
 

@@ -10,7 +10,6 @@ use std::{fmt, io};
 use kube::config::{AuthInfo, Cluster, Kubeconfig, KubeconfigError};
 use multibeam_model::run::ClusterSpec;
 use multibeam_text::ShownUrl;
-pub use private::write_private_copy;
 use sha2::{Digest as _, Sha256};
 
 use super::bounded_file;

@@ -31,7 +31,7 @@ pub use {
 use crate::client::{Cluster, ClusterError};
 
 /// The flag with which `e2e.test` starts without waiting for the pods in kube-system.
-pub const NO_WAIT_FOR_PODS: &str = "--minStartupPods=-1";
+pub(crate) const NO_WAIT_FOR_PODS: &str = "--minStartupPods=-1";
 
 /// The [`Finding::check`] for a cluster that may still be starting.
 const CLUSTER_STARTING_CHECK: &str = "starting";

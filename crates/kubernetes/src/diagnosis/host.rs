@@ -7,5 +7,6 @@ mod install;
 
 pub use dependencies::{SuiteHostCheck, check_host_for_official_suite};
 pub use environment::{EMPTY_KUBERC, is_user_preference_var};
-pub use executable::{Executable, LoadError};
+pub use executable::Executable;
+pub(crate) use executable::LoadError;
 pub(crate) use install::{LAUNCHER_SCRIPT, LIBRARY_DIR};

@@ -114,7 +114,7 @@ pub(crate) fn renewed_lease(
 
 /// The change to the Lease when a worker releases it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ReleaseAction {
+pub(crate) enum ReleaseAction {
     /// The worker was the last of its run: delete the Lease.
     Delete,
     /// Other workers of the run still use the cluster: replace the Lease with this content.
@@ -124,7 +124,7 @@ pub enum ReleaseAction {
 }
 
 /// Decides what to do with the Lease when `member` leaves at `now`.
-pub fn decide_release(
+pub(crate) fn decide_release(
     now: Timestamp,
     lease: Option<&LeaseView>,
     member: &LockMember,

@@ -6,12 +6,13 @@ use std::time::Duration;
 use multibeam_model::run::PodSpec;
 use serde_json::{Value, json};
 
-pub use super::labels::{MANAGED_BY, RUN_LABEL};
+pub(crate) use super::labels::MANAGED_BY;
+pub use super::labels::RUN_LABEL;
 use super::namespace::{namespace_manifest, run_namespace_name};
 use crate::pods::pull_secret::{DOCKER_CONFIG_KEY, PullSecret};
 
 /// The service account of the workers.
-pub const WORKER_SERVICE_ACCOUNT: &str = "multibeam-worker";
+pub(crate) const WORKER_SERVICE_ACCOUNT: &str = "multibeam-worker";
 
 /// The directory of a worker in its pod.
 pub const WORKER_DIR: &str = "/run/multibeam";
@@ -27,10 +28,10 @@ const PULL_SECRET_DIR: &str = "/run/multibeam-logins";
 pub const WORKER_PORT: u16 = 7420;
 
 /// The label with the number of a worker, from 1.
-pub const WORKER_LABEL: &str = "multibeam.dev/worker";
+pub(crate) const WORKER_LABEL: &str = "multibeam.dev/worker";
 
 /// The label that numbers a worker's successive pods: 1 for the first, 2 for its replacement, and so on.
-pub const GENERATION_LABEL: &str = "multibeam.dev/start";
+pub(crate) const GENERATION_LABEL: &str = "multibeam.dev/start";
 
 /// The name of the worker's container. The pod may also have injected sidecars.
 pub(super) const WORKER_CONTAINER_NAME: &str = "worker";
@@ -116,7 +117,7 @@ impl RunNamespace {
 
     /// The name of a pod of worker `number`. `generation` is 1 for its first pod. A replacement gets a different name,
     /// because the old pod may still be terminating.
-    pub fn pod_name(&self, number: u32, generation: u32) -> String {
+    pub(crate) fn pod_name(&self, number: u32, generation: u32) -> String {
         let run = if self.own { String::new() } else { format!("-{}", self.run) };
         let restart_suffix = if generation > 1 { format!("-{generation}") } else { String::new() };
         format!("worker{run}-{number}{restart_suffix}").to_lowercase()

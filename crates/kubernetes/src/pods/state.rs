@@ -53,7 +53,7 @@ pub enum WorkerPodState {
 }
 
 /// Determines a worker pod's state from its status.
-pub fn worker_pod_state(pod: &Pod) -> WorkerPodState {
+pub(crate) fn worker_pod_state(pod: &Pod) -> WorkerPodState {
     let empty = PodStatus::default();
     let status = pod.status.as_ref().unwrap_or(&empty);
     if pod.metadata.deletion_timestamp.is_some() {

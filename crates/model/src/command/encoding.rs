@@ -6,7 +6,7 @@ use super::{Command, Reply};
 
 /// The newest command format that this build reads. Each command is written in the oldest format that supports it, so
 /// that a partly upgraded Raft group can still read it. Formats 4 and 5 are used by attachments and reopened attempts.
-pub const COMMAND_FORMAT: u8 = 3;
+pub(crate) const COMMAND_FORMAT: u8 = 3;
 
 /// The format of the first release. Replies are still written in this format.
 const FIRST_FORMAT: u8 = 1;

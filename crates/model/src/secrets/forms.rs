@@ -26,7 +26,7 @@ const MAX_WORD_LEN: usize = 24;
 const MAX_NUMBER_LEN: usize = 19;
 
 /// A secret escaped for a JSON string, both as most programs escape it and as Go does.
-pub fn json_forms(secret: &str) -> [String; 2] {
+pub(crate) fn json_forms(secret: &str) -> [String; 2] {
     let quoted = Value::from(secret).to_string();
     let json = quoted[1..quoted.len() - 1].to_owned();
     let go_json = json.replace('&', r"\u0026").replace('<', r"\u003c").replace('>', r"\u003e");

@@ -9,7 +9,7 @@ use multibeam_ginkgo::report::{
 };
 use multibeam_ginkgo::spec::{self, match_text};
 use multibeam_model::outcome::{SUITE_PROCESS, SpecState};
-use multibeam_results::run_json::timestamp_from_go;
+use multibeam_run_format::run_json::timestamp_from_go;
 use serde_json::value::RawValue;
 
 use crate::cases::FileResults;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use multibeam_files::read_at_most;
 use multibeam_model::Timestamp;
-use multibeam_results::build::ProwBuild;
+use multibeam_run_format::build::ProwBuild;
 use serde_json::{Map, Value};
 
 use super::Format;

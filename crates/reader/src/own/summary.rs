@@ -6,9 +6,9 @@ use std::io::Read;
 use std::path::Path;
 
 use multibeam_model::outcome::Verdict;
-use multibeam_results::context::SHARD_LABEL;
-use multibeam_results::run_json::timestamp_from_go;
-use multibeam_results::{RunJson, TargetJson};
+use multibeam_run_format::context::SHARD_LABEL;
+use multibeam_run_format::run_json::timestamp_from_go;
+use multibeam_run_format::{RunJson, TargetJson};
 
 use crate::cases::{FileResults, merge_tests};
 use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};

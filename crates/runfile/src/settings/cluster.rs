@@ -22,10 +22,10 @@ pub const MAX_PROCESSES: u32 = 256;
 
 /// The default number of workers that `multibeam run` starts for each cluster. They all run on one host, where several
 /// workers would be no faster than one.
-pub const DEFAULT_WORKERS: u32 = 1;
+pub(crate) const DEFAULT_WORKERS: u32 = 1;
 
 /// Maximum number of workers that `multibeam run` itself can start for one cluster.
-pub const MAX_WORKERS: u32 = 64;
+pub(crate) const MAX_WORKERS: u32 = 64;
 
 pub(crate) const PROCESSES_TY: Ty = Ty::IntOrAuto { min: 1, max: MAX_PROCESSES as i64 };
 pub(crate) const WORKERS_TY: Ty = Ty::Int { min: 1, max: MAX_WORKERS as i64 };

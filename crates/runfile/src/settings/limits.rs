@@ -15,26 +15,26 @@ const DAY: HumanDuration = HumanDuration::from_secs(86_400);
 
 /// Time between interrupting a spec and killing its process, in which clean-up nodes run. This is
 /// also Ginkgo's default grace period.
-pub const DEFAULT_GRACE: HumanDuration = HumanDuration::from_secs(30);
+pub(crate) const DEFAULT_GRACE: HumanDuration = HumanDuration::from_secs(30);
 
 /// Maximum attempts for a group of specs when its process, worker, or cluster is lost. After two losses, the group
 /// itself is suspected of causing them, so its third attempt runs alone on a worker.
-pub const DEFAULT_ATTEMPTS: u32 = 3;
+pub(crate) const DEFAULT_ATTEMPTS: u32 = 3;
 
 /// How long an unresponsive worker keeps its groups before they are reassigned. The default outlasts a network switch
 /// restart or a paused virtual machine, yet is short compared with an hour-long run.
-pub const DEFAULT_LEASE: HumanDuration = HumanDuration::from_secs(60);
+pub(crate) const DEFAULT_LEASE: HumanDuration = HumanDuration::from_secs(60);
 
 /// How often a worker reports that it is alive. A dozen reports can be lost before the lease ends.
-pub const DEFAULT_HEARTBEAT: HumanDuration = HumanDuration::from_secs(5);
+pub(crate) const DEFAULT_HEARTBEAT: HumanDuration = HumanDuration::from_secs(5);
 
 /// How long a cluster's API server may be unreachable before the cluster is abandoned. This is long enough for a
 /// control plane node to restart.
-pub const DEFAULT_CLUSTER_UNREADY_GIVE_UP: HumanDuration = HumanDuration::from_secs(300);
+pub(crate) const DEFAULT_CLUSTER_UNREADY_GIVE_UP: HumanDuration = HumanDuration::from_secs(300);
 
 /// How long a target may have no usable worker before it ends as incomplete. This is long enough to
 /// reschedule a pod and pull its image.
-pub const DEFAULT_NO_WORKER_GIVE_UP: HumanDuration = HumanDuration::from_secs(600);
+pub(crate) const DEFAULT_NO_WORKER_GIVE_UP: HumanDuration = HumanDuration::from_secs(600);
 
 /// How much output of a suite process is kept on disk. The default fits a whole conformance run (about 20 MiB), but
 /// keeps a spec that prints endlessly from filling the disk.
@@ -42,7 +42,7 @@ pub const DEFAULT_SPOOL_LIMIT: ByteSize = ByteSize::from_mib(64);
 
 /// At least this many heartbeats must fit into a lease. With fewer, a single lost heartbeat could make the lease
 /// expire.
-pub const MIN_HEARTBEATS_PER_LEASE: u32 = 3;
+pub(crate) const MIN_HEARTBEATS_PER_LEASE: u32 = 3;
 
 pub(crate) static LIMITS: Object = Object {
     name: "limits",

@@ -25,16 +25,16 @@ use crate::name::{RUN_OR_CLUSTER_NAME_RULE, is_run_or_cluster_name};
 use crate::template::{MatrixRow, ReferenceScope, Template};
 
 /// The version of the format that this build reads.
-pub const API_VERSION: &str = "multibeam.dev/v1";
+pub(crate) const API_VERSION: &str = "multibeam.dev/v1";
 
 /// The `kind` of a run file.
-pub const KIND: &str = "Run";
+pub(crate) const KIND: &str = "Run";
 
 /// The name of a run whose file has none.
 pub const DEFAULT_RUN_NAME: &str = "run";
 
 /// The largest seed. Larger integers lose precision in JSON readers that use 64-bit floats.
-pub const MAX_SEED: u64 = (1 << 53) - 1;
+pub(crate) const MAX_SEED: u64 = (1 << 53) - 1;
 
 static TARGET_TY: Ty = Ty::Object(&TARGET);
 

@@ -11,7 +11,7 @@ use super::read_rule_match;
 /// The default time after which a spec counts as hung. It is over twice as long as any conformance spec takes, yet
 /// keeps a hung spec from blocking a whole nightly run. Certified runs have no default limit, like a plain run of the
 /// suite.
-pub const DEFAULT_SPEC_TIMEOUT: HumanDuration = HumanDuration::from_secs(3_600);
+pub(crate) const DEFAULT_SPEC_TIMEOUT: HumanDuration = HumanDuration::from_secs(3_600);
 
 const TIMEOUT_TY: Ty = Ty::DurationOrOff {
     min: HumanDuration::from_secs(1),

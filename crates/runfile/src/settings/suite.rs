@@ -13,7 +13,7 @@ use crate::template::{ReferenceScope, Template};
 
 /// The time limit for a whole suite, the same as in Kubernetes' conformance image. Ginkgo's own default is
 /// one hour, after which it reports all remaining specs as skipped.
-pub const DEFAULT_SUITE_TIMEOUT: HumanDuration = HumanDuration::from_secs(24 * 3_600);
+pub(crate) const DEFAULT_SUITE_TIMEOUT: HumanDuration = HumanDuration::from_secs(24 * 3_600);
 
 pub(super) static ENV_ENTRIES: UserDefinedKeys = UserDefinedKeys {
     keys: KeyRule {

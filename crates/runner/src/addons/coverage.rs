@@ -5,3 +5,4 @@ pub mod description;
 pub(crate) mod sources;
 pub(crate) mod spool;
 pub mod store;
+pub mod webhook;

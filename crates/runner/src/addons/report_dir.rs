@@ -11,9 +11,9 @@ use multibeam_ginkgo::argv::given::{
 };
 use multibeam_ginkgo::render::junit;
 use multibeam_model::run::{PodSpec, RunSpec};
-use multibeam_results::RunJson;
-use multibeam_results::layout::{JUNIT, REPORT_JSON, RunDirectory};
 use multibeam_rt::walk::files_below;
+use multibeam_run_format::RunJson;
+use multibeam_run_format::layout::{JUNIT, REPORT_JSON, RunDirectory};
 use serde::{Deserialize, Serialize};
 
 use crate::results::runs::report_file::ReportFile;

@@ -11,8 +11,8 @@ use multibeam_kubernetes::Cluster;
 use multibeam_kubernetes::snapshot::{INDEX_FILE, JOURNAL_FILE, SnapshotSettings};
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_model::secrets::Redactor;
-use multibeam_results::layout::{RunDirectory, is_single_path_component};
-use multibeam_results::{RunJson, TargetJson};
+use multibeam_run_format::layout::{RunDirectory, is_single_path_component};
+use multibeam_run_format::{RunJson, TargetJson};
 use serde::{Deserialize, Serialize};
 
 use crate::addons::plugins::plan::PluginPlan;

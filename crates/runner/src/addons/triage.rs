@@ -8,10 +8,10 @@ pub(crate) mod triage_file;
 use std::time::Duration;
 
 pub use multibeam_runfile::bounds::MAX_ISOLATED_RETRY_SPECS;
-pub use triage_file::read_triage;
+pub(crate) use triage_file::read_triage;
 
 /// The default limit on how many failed specs `--confirm-failures` retries.
-pub const DEFAULT_MAX_RETRIED_SPECS: u32 = 10;
+pub(crate) const DEFAULT_MAX_RETRIED_SPECS: u32 = 10;
 
 /// The default time limit for retrying failed specs.
-pub const DEFAULT_RETRY_TIME_LIMIT: Duration = Duration::from_secs(15 * 60);
+pub(crate) const DEFAULT_RETRY_TIME_LIMIT: Duration = Duration::from_secs(15 * 60);

@@ -16,10 +16,10 @@ use multibeam_model::SpecState;
 use multibeam_model::outcome;
 use multibeam_model::tested_clusters::SEVERAL_BUILDS_REASON;
 use multibeam_reader::RunResults;
-use multibeam_results::layout::{E2E_LOG, JUNIT, REQUIRED_TESTS};
-use multibeam_results::run_json::SpecsJson;
-use multibeam_results::stored::REQUIRED_TESTS_UNKNOWN_NOTE;
-use multibeam_results::{RunJson, TargetJson};
+use multibeam_run_format::layout::{E2E_LOG, JUNIT, REQUIRED_TESTS};
+use multibeam_run_format::run_json::SpecsJson;
+use multibeam_run_format::stored::REQUIRED_TESTS_UNKNOWN_NOTE;
+use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_shards::Shard;
 
 use crate::setup::suites::required::required_test_lists;

@@ -8,7 +8,7 @@ use std::path::Path;
 pub use import::{DurationImport, ImportError, import_spec_durations};
 pub use local::LocalHistory;
 pub(crate) use local::build_history;
-use multibeam_history::History;
+use multibeam_durations::History;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::coordinator::v1::{LearnRequest, ReadHistoryRequest};
 use multibeam_rt::endpoints::Endpoints;

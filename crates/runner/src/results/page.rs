@@ -11,11 +11,11 @@ use std::path::{Path, PathBuf};
 
 pub use html_report::{HtmlReport, KnownCause};
 use multibeam_files::OutputDir;
+pub use multibeam_html_report::clusters::ClusterBreakdown;
+use multibeam_html_report::page::render_standalone;
 use multibeam_reader::own::is_from_other_tool;
-pub use multibeam_report::clusters::ClusterBreakdown;
-use multibeam_report::page::render_standalone;
-use multibeam_results::layout::HTML_REPORT;
-use multibeam_state::RunDirOwner;
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::layout::HTML_REPORT;
 pub(crate) use run_data::failed_suite_nodes;
 
 use crate::results::certification::certification_answers;
@@ -135,7 +135,7 @@ pub fn read_report(run_results: &RunResults) -> HtmlReport {
 ///
 /// # Errors
 /// When its results cannot be read.
-pub fn render_run_html(
+pub(crate) fn render_run_html(
     directory: &Path,
     results_dir: &Path,
     location: RunAt<'_>,
@@ -164,7 +164,7 @@ pub fn render_html(
 
 /// The path of the HTML report for another tool's results: `path` plus `.html`. Nothing is written into the directories
 /// of other tools.
-pub fn foreign_report_path(path: &Path) -> PathBuf {
+pub(crate) fn foreign_report_path(path: &Path) -> PathBuf {
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let mut name = path.into_os_string();
     name.push(".html");

@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::disposition::SpecDisposition;
+use multibeam_html::short_duration;
 use multibeam_model::SpecState;
 use multibeam_model::event::EventKind;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::TargetSpec;
 use multibeam_model::spec_id::SpecId;
 use multibeam_model::spec_text::collapse_white_space;
-use multibeam_pages::short_duration;
 use multibeam_reader::RunResults;
-use multibeam_results::triage::{FailedRound, KnownFailureSpec, PassFailTally};
-use multibeam_results::{RunJson, TargetJson};
+use multibeam_run_format::triage::{FailedRound, KnownFailureSpec, PassFailTally};
+use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_text::{count, join_with_and};
 
 use super::follow_up::{FollowUpRun, UnfinishedReason, focus_on_specs};

@@ -4,8 +4,8 @@
 use futures::future::join_all;
 use multibeam_kubernetes::components;
 use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
-use multibeam_results::context::{ClusterFacts, TargetContext};
-use multibeam_results::layout::RunDirectory;
+use multibeam_run_format::context::{ClusterFacts, TargetContext};
+use multibeam_run_format::layout::RunDirectory;
 
 use crate::results::runs::files::write_target_context;
 use crate::setup::run_file::clusters::open_cluster;

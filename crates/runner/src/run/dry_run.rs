@@ -18,10 +18,10 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::{RunSpec, TargetSpec};
-use multibeam_results::layout::{E2E_LOG, JUNIT, REPORT_JSON, RunDirectory};
-use multibeam_results::run_json::{SpecsJson, SuiteJson};
-use multibeam_results::{RunJson, TargetJson};
-use multibeam_state::RunDirOwner;
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::layout::{E2E_LOG, JUNIT, REPORT_JSON, RunDirectory};
+use multibeam_run_format::run_json::{SpecsJson, SuiteJson};
+use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_worker::agent::discover_suite;
 use multibeam_worker::suite::process::GuardProgram;
 

@@ -17,9 +17,9 @@ use multibeam_model::round::{Round, repeat_mode};
 use multibeam_model::run::{RunSpec, SuiteSpec, TargetSpec};
 use multibeam_probe::Mode as ProbeMode;
 use multibeam_reader::RunResults;
-use multibeam_results::TargetJson;
-use multibeam_results::layout::{E2E_LOG, RunDirectory};
-use multibeam_results::triage::ISOLATED_RETRY_DIRECTORY;
+use multibeam_run_format::TargetJson;
+use multibeam_run_format::layout::{E2E_LOG, RunDirectory};
+use multibeam_run_format::triage::ISOLATED_RETRY_DIRECTORY;
 
 use super::builder::Run;
 use super::control::Control;

@@ -22,7 +22,7 @@ use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_model::spec_id::SpecId;
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_model::{ClusterId, ProcessId, SessionId, SpecIndex, SpecState, TargetId};
-use multibeam_results::problem::{Problem, ProblemKind};
+use multibeam_run_format::problem::{Problem, ProblemKind};
 use multibeam_text::count;
 use multibeam_worker::agent::host::suite_working_dir;
 use multibeam_worker::discover::{DEFAULT_TIMEOUT, may_fail_in_test_main};

@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use multibeam_kubernetes::{Cluster, Timeouts};
 use multibeam_model::run::ClusterSpec;
 use multibeam_model::tested_clusters::TestedClusters;
-use multibeam_results::layout::RunDirectory;
-use multibeam_state::RunDirOwner;
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::layout::RunDirectory;
 use serde::{Deserialize, Serialize};
 
 use super::request::RunRequest;

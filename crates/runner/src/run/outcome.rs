@@ -2,8 +2,8 @@
 
 use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::{Conclusion, RunJson};
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::{Conclusion, RunJson};
 
 use crate::results::page::HtmlReport;
 use crate::results::runs::conclusion::read_conclusion;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use multibeam_model::run::RunSpec;
 use multibeam_proto::coordinator::v1::SubmitRequest;
-use multibeam_state::RunDirOwner;
+use multibeam_run_dir::RunDirOwner;
 
 use super::control::Control;
 use super::options::RunOptions;

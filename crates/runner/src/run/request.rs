@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use multibeam_model::Timestamp;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
-use multibeam_results::context::SkipWithReason;
-use multibeam_results::expected::ExpectedResults;
-use multibeam_results::layout::{RunDirectory, SPEC_JSON};
-use multibeam_state::RunDirOwner;
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::context::SkipWithReason;
+use multibeam_run_format::expected::ExpectedResults;
+use multibeam_run_format::layout::{RunDirectory, SPEC_JSON};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 

@@ -13,7 +13,7 @@ use multibeam_model::run::{DisruptiveSpecs, RunSpec};
 use multibeam_model::spec_id::{NameSource, SpecId, SpecList};
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_reader::{IncompleteReason, Run, TargetRun, TargetRunStatus, Test, TestRole};
-use multibeam_results::problem::{Problem, ProblemKind};
+use multibeam_run_format::problem::{Problem, ProblemKind};
 use multibeam_text::count;
 
 use super::follow_up::focus_on_specs;

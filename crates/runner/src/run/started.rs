@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use multibeam_model::status::RunStatus;
-use multibeam_results::RunJson;
-use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Activity, FinishingStep, Phase, RunDirOwner};
+use multibeam_run_dir::{Activity, FinishingStep, Phase, RunDirOwner};
+use multibeam_run_format::RunJson;
+use multibeam_run_format::layout::RunDirectory;
 
 use super::handle::CallerChannel;
 use super::resolve::ResolvedRun;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use multibeam_model::run::TargetSpec;
 use multibeam_reader::own;
-use multibeam_results::expected::{ExpectedResults, MatrixScope};
+use multibeam_run_format::expected::{ExpectedResults, MatrixScope};
 use multibeam_runfile::DEFAULT_RUN_NAME;
 use multibeam_shards::SHARD_LABEL;
 

@@ -24,11 +24,11 @@ use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_reader::RunResults;
 use multibeam_reader::checksums::ERROR_MARKER_FILE;
-use multibeam_results::RunJson;
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::problem::ProblemKind;
-use multibeam_results::status::status_from_run_json;
-use multibeam_state::{Activity, FinishingStep, Phase, RunDirOwner};
+use multibeam_run_dir::{Activity, FinishingStep, Phase, RunDirOwner};
+use multibeam_run_format::RunJson;
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::problem::ProblemKind;
+use multibeam_run_format::status::status_from_run_json;
 
 use super::builder::Run;
 use super::check::check_run;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use multibeam_results::layout::RunDirectory;
+use multibeam_run_format::layout::RunDirectory;
 use serde::Deserialize;
 
 use super::options::RunOptions;

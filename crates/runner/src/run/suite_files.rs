@@ -15,8 +15,8 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::RunResults;
 use multibeam_reader::own::has_run_json;
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::run_json::timestamp_from_go;
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::run_json::timestamp_from_go;
 use multibeam_worker::agent::host::suite_working_dir;
 
 use crate::addons::triage::target_report::TargetSpecReport;

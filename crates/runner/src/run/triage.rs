@@ -6,10 +6,10 @@ use std::sync::Arc;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::RunResults;
-use multibeam_results::problem::{Problem, ProblemKind};
-use multibeam_results::triage::UncheckedSkips;
-use multibeam_results::{Conclusion, RunJson};
-use multibeam_state::{FinishingStep, RunDirOwner};
+use multibeam_run_dir::{FinishingStep, RunDirOwner};
+use multibeam_run_format::problem::{Problem, ProblemKind};
+use multibeam_run_format::triage::UncheckedSkips;
+use multibeam_run_format::{Conclusion, RunJson};
 
 use super::confirm_failures::{has_retryable_failures, retry_failed_specs};
 use super::conflicts::certified_run_with_notes_error;

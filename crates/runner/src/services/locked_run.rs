@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use multibeam_results::expected::ExpectedResults;
-use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Activity, Phase, RunDirOwner};
+use multibeam_run_dir::{Activity, Phase, RunDirOwner};
+use multibeam_run_format::expected::ExpectedResults;
+use multibeam_run_format::layout::RunDirectory;
 
 use super::control_socket::ControlSocket;
 use super::run_directory;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use multibeam_reader::own;
-use multibeam_results::expected::EXPECTED_JSON;
-use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Phase, RunDirOwner};
+use multibeam_run_dir::{Phase, RunDirOwner};
+use multibeam_run_format::expected::EXPECTED_JSON;
+use multibeam_run_format::layout::RunDirectory;
 use nix::errno::Errno;
 use nix::unistd::geteuid;
 use serde::{Deserialize, Serialize};

@@ -143,7 +143,7 @@ impl RunClient {
     ///
     /// # Errors
     /// When the coordinator refuses, or does not answer.
-    pub async fn cancel_as(
+    pub(crate) async fn cancel_as(
         &mut self,
         requester: String,
         force: bool,

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use multibeam_model::WorkerId;
 use multibeam_model::run::{ClusterSpec, RunSpec};
-use multibeam_results::layout::RunDirectory;
 use multibeam_rt::tasks::{Spawner, Task};
+use multibeam_run_format::layout::RunDirectory;
 use multibeam_worker::agent::{AgentConfig, HostLimits, ReadinessCheckConfig, serve_and_rejoin};
 use multibeam_worker::metrics::WorkerMetrics;
 use multibeam_worker::retention::OutputRetention;

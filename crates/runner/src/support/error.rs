@@ -4,17 +4,17 @@ use std::error::Error as StdError;
 use std::panic::AssertUnwindSafe;
 use std::{fmt, io};
 
+use crate::addons::coverage::webhook::WebhookError;
 use multibeam_conformance::input::InputError;
 use multibeam_coverage::StoreError;
 use multibeam_files::OutputError;
 use multibeam_images::ImageError;
 use multibeam_reader::ReadError;
-use multibeam_results::ExportError;
 use multibeam_rt::backoff::root_cause_message;
+use multibeam_run_format::ExportError;
 use multibeam_runfile::{Diagnostics, Severity, Styles};
 pub use multibeam_text::format_error_chain;
 use multibeam_text::sanitize_line;
-use multibeam_webhook::WebhookError;
 use tonic::{Code, Status};
 
 /// An error for the user. It is displayed as one line with its causes, and [`Error::hints`] say what to do.

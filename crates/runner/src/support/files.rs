@@ -6,9 +6,9 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::input::visit_archive_files;
-use multibeam_conformance::text::decode;
 use multibeam_files::{AtomicFile, read_at_most, read_head};
-use multibeam_results::ExportError;
+use multibeam_run_format::ExportError;
+use multibeam_text::decode;
 
 use crate::support::error::{Error, ErrorKind, format_error_chain};
 
@@ -92,7 +92,7 @@ pub fn for_each_archive_file(
 ///
 /// # Errors
 /// When one of them cannot be created.
-pub fn create_with_parents(path: &Path) -> io::Result<File> {
+pub(crate) fn create_with_parents(path: &Path) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| File::create(path))
 }
 

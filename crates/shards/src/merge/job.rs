@@ -5,7 +5,7 @@ use std::fmt;
 
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::timeline::Timeline;
-use multibeam_results::{RunJson, TargetJson};
+use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_text::truncate_to_bytes;
 use multibeam_text::version::ClusterVersion;
 

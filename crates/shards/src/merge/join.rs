@@ -6,7 +6,7 @@ use multibeam_ginkgo::disposition;
 use multibeam_ginkgo::report::{GoTime, SpecSummary, SuiteHeader, SyntheticOutcome};
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_model::outcome::Verdict;
-use multibeam_results::TargetJson;
+use multibeam_run_format::TargetJson;
 use multibeam_text::join_with_and;
 
 use super::grouping::MergedTarget;

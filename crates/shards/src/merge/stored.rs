@@ -1,7 +1,7 @@
 //! Rewrites the sentences of a job's `run.json` for the merged run.
 
-use multibeam_results::plugins::ONLY_PLUGINS_REASON;
-use multibeam_results::{RunJson, TargetJson};
+use multibeam_run_format::plugins::ONLY_PLUGINS_REASON;
+use multibeam_run_format::{RunJson, TargetJson};
 
 use crate::shard::Shard;
 

@@ -7,7 +7,7 @@ use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_ginkgo::spec::match_text;
 use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
-use multibeam_results::TargetJson;
+use multibeam_run_format::TargetJson;
 
 use super::job::{Part, PartError};
 

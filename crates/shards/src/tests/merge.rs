@@ -7,7 +7,7 @@ use multibeam_ginkgo::dryrun::Selection;
 use multibeam_ginkgo::report::{GoTime, SpecSummary};
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_model::outcome::Verdict;
-use multibeam_results::{RunJson, TargetJson};
+use multibeam_run_format::{RunJson, TargetJson};
 use proptest::prelude::*;
 use serde_json::{Value, from_value, json};
 

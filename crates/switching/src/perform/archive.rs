@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 
 use multibeam_reader::sonobuoy_results;
-use multibeam_results::export::sonobuoy::{
+use multibeam_run_format::export::sonobuoy::{
     CLUSTER_HEALTH_PATH, INFO_PATH, RESULTS_FILE, SonobuoyItem,
 };
 use multibeam_runner::Error;

@@ -14,9 +14,9 @@ use multibeam_kubernetes::kubeconfig::resolve_context;
 use multibeam_kubernetes::{Cluster, ClusterAccess, ClusterError, Identity, Timeouts};
 use multibeam_model::status::RunStatus;
 use multibeam_reader::plugins::read_plugin_records;
-use multibeam_results::export::ExportMetadata;
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::plugins::{PLUGINS, PluginJson};
+use multibeam_run_format::export::ExportMetadata;
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::plugins::{PLUGINS, PluginJson};
 use multibeam_runner::files::{read_limited, read_text, write_error, write_file};
 use multibeam_runner::run_file::clusters::strip_cluster_prefix;
 use multibeam_runner::runs::access::RunAccess;
@@ -276,7 +276,7 @@ pub(super) fn ensure_archive(results: &RunResults) -> Result<(PathBuf, String), 
         write_sonobuoy_archive(results, target, &metadata, has_journals, &directory)?;
     }
     let started = jiff::Timestamp::from_second(metadata.started).unwrap_or_default();
-    let uuid = multibeam_results::export::sonobuoy::uuid(&metadata);
+    let uuid = multibeam_run_format::export::sonobuoy::uuid(&metadata);
     Ok((path, format!("{}_sonobuoy_{uuid}.tar.gz", started.strftime("%Y%m%d%H%M"))))
 }
 

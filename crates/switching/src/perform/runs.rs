@@ -8,8 +8,8 @@ use std::process::Stdio;
 
 use multibeam_kubernetes::kubeconfig::resolve_context;
 use multibeam_reader::{Outcome, RunResults, TestRole};
-use multibeam_results::layout::{E2E_LOG, JUNIT, RunDirectory};
-use multibeam_results::plugins::LOGS;
+use multibeam_run_format::layout::{E2E_LOG, JUNIT, RunDirectory};
+use multibeam_run_format::plugins::LOGS;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::files::{read_text, write_creating_dirs, write_error, write_file};
 use multibeam_runner::runs::conclusion::read_conclusion;

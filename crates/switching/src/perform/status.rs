@@ -8,10 +8,10 @@ use std::path::Path;
 
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
-use multibeam_results::export::sonobuoy::SonobuoyItem;
-use multibeam_results::plugins::{JOB_NODE_NAME, PluginState};
-use multibeam_results::status::status_from_run_json;
-use multibeam_results::summary::Summary;
+use multibeam_run_format::export::sonobuoy::SonobuoyItem;
+use multibeam_run_format::plugins::{JOB_NODE_NAME, PluginState};
+use multibeam_run_format::status::status_from_run_json;
+use multibeam_run_format::summary::Summary;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::{Error, ErrorKind};
 use multibeam_text::sanitize_line;

@@ -1,6 +1,6 @@
 //! The web page that asks whether a run should really be cancelled.
 
-use multibeam_pages::html;
+use multibeam_html::html;
 
 use super::addresses::PageUrls;
 use super::document::{empty_page, with_menu};

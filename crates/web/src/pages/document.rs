@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_pages::{Markup, Page, State, code_block, html, verdict_banner};
+use multibeam_html::{Markup, Page, State, code_block, html, verdict_banner};
 
 use super::addresses::PageUrls;
 
@@ -35,7 +35,7 @@ pub struct LiveDocument {
 
 impl LiveDocument {
     /// The whole page.
-    pub fn render_page(&self, urls: &PageUrls) -> String {
+    pub(crate) fn render_page(&self, urls: &PageUrls) -> String {
         let part = |id: &str, content: &Markup| html! { div data-part=(id) { (content) } };
         let introduction = html! {
             p.connection hidden {
@@ -57,7 +57,7 @@ impl LiveDocument {
 
     /// The markup of each part by its id, and the title.
     pub fn parts(self) -> BTreeMap<&'static str, String> {
-        let title = multibeam_pages::escape_unprintable(&self.title()).into_owned();
+        let title = multibeam_html::escape_unprintable(&self.title()).into_owned();
         let sections = self.sections.into_iter().map(|(id, _, content)| (id, content.0));
         sections.chain([(INTRODUCTION, self.introduction.0), ("title", title)]).collect()
     }
@@ -78,7 +78,7 @@ pub(crate) fn empty_page(title: &str) -> Page {
 pub(crate) fn with_menu(page: &str, urls: &PageUrls, run: Option<&str>) -> String {
     let mut links = vec![("Runs", urls.runs()), ("Test history", urls.grid())];
     links.extend(run.map(|run| ("This run", urls.run(run))));
-    multibeam_pages::with_menu(page, &links)
+    multibeam_html::with_menu(page, &links)
 }
 
 /// Renders an error page.

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use multibeam_pages::{Markup, State, card, escape_unprintable, html};
+use multibeam_html::{Markup, State, card, escape_unprintable, html};
 use multibeam_runner::runs::log::{INDENT, parse_header_state};
 use multibeam_text::{count, fit_to_width, without_colours};
 
@@ -28,7 +28,7 @@ pub struct LogPageFilter {
 
 /// The last specs of a log. Its size is bounded, except that the newest spec's output is kept in full.
 #[derive(Debug)]
-pub struct LogTail {
+pub(crate) struct LogTail {
     run: String,
     targets: Vec<String>,
     filter: LogPageFilter,
@@ -42,7 +42,7 @@ pub struct LogTail {
 
 impl LogTail {
     /// The empty log of a run with these targets.
-    pub fn new(run: &str, targets: Vec<String>, filter: LogPageFilter) -> Self {
+    pub(crate) fn new(run: &str, targets: Vec<String>, filter: LogPageFilter) -> Self {
         Self {
             run: run.to_owned(),
             targets,
@@ -54,7 +54,7 @@ impl LogTail {
     }
 
     /// Adds log lines. An unindented line starts a new spec, and indented lines are its output.
-    pub fn add(&mut self, lines: Vec<String>) {
+    pub(crate) fn add(&mut self, lines: Vec<String>) {
         for line in lines {
             if let (Some(text), Some((_, output))) = (line.strip_prefix(INDENT), &mut self.newest) {
                 output.extend([&without_colours(text), "\n"]);
@@ -70,12 +70,12 @@ impl LogTail {
     }
 
     /// How many specs the log has.
-    pub fn spec_count(&self) -> usize {
+    pub(crate) fn spec_count(&self) -> usize {
         self.spec_count
     }
 
     /// Renders the log page. It has no status for the browser tab (`news`), and always keeps updating.
-    pub fn document(&self, urls: &PageUrls) -> LiveDocument {
+    pub(crate) fn document(&self, urls: &PageUrls) -> LiveDocument {
         let specs = html! {
             p.muted {
                 @match self.spec_count {
@@ -120,7 +120,7 @@ impl LogTail {
         let max_bytes =
             if self.filter.spec.is_some() { FILTERED_OUTPUT_BYTES } else { DEFAULT_OUTPUT_BYTES };
         let truncation_hint = "`multibeam logs --spec NAME` prints all of it";
-        let content = html! { @if !output.is_empty() { (multibeam_pages::log_block("Output", output, max_bytes, truncation_hint)) } };
+        let content = html! { @if !output.is_empty() { (multibeam_html::log_block("Output", output, max_bytes, truncation_hint)) } };
         let state = state.map_or(State::Missing, states::of_spec);
         Some(card(
             &format!("spec-{}", self.spec_count),

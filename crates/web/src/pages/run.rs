@@ -1,20 +1,20 @@
 //! The web page of one run: its targets, its failures, and the specs that run now.
 
-use multibeam_model::status::{Failure, RunStatus};
-use multibeam_model::time::Timestamp;
-use multibeam_pages::{
+use multibeam_html::{
     Column, Markup, State, card, escape_unprintable, html, log_block, short_duration, stacked_bar,
     table, verdict_banner,
 };
-use multibeam_results::Conclusion;
-use multibeam_results::layout::{E2E_LOG, JUNIT};
-use multibeam_results::summary::{RunState, Summary};
+use multibeam_live_view::layout::{self, running, target};
+use multibeam_live_view::narrator::{cluster_name, resumed_suffix};
+use multibeam_live_view::summary::{not_run_cause_lines, warning_lines};
+use multibeam_live_view::{Style, elapsed_between, eta};
+use multibeam_model::status::{Failure, RunStatus};
+use multibeam_model::time::Timestamp;
+use multibeam_run_format::Conclusion;
+use multibeam_run_format::layout::{E2E_LOG, JUNIT};
+use multibeam_run_format::summary::{RunState, Summary};
 use multibeam_text::{capitalize_first, to_sentence};
 use multibeam_text::{count, fit_to_width};
-use multibeam_view::layout::{self, running, target};
-use multibeam_view::narrator::{cluster_name, resumed_suffix};
-use multibeam_view::summary::{not_run_cause_lines, warning_lines};
-use multibeam_view::{Style, elapsed_between, eta};
 
 use super::document::NAME_WIDTH;
 use super::{LiveDocument, PageUrls, states};

@@ -1,11 +1,11 @@
 //! Maps verdicts and spec states to the display states (symbol and colour) of the web UI.
 
+use multibeam_html::State;
 use multibeam_model::outcome::{SpecState, Verdict};
-use multibeam_pages::State;
-use multibeam_results::summary::RunState;
+use multibeam_run_format::summary::RunState;
 
 /// The display state of a verdict.
-pub fn of_verdict(verdict: Verdict) -> State {
+pub(crate) fn of_verdict(verdict: Verdict) -> State {
     match verdict {
         Verdict::Passed => State::Passed,
         Verdict::Failed => State::Failed,

@@ -1,8 +1,8 @@
 use std::borrow::Cow;
 
+use multibeam_live_view::fixture::{ScriptedRun, at, busy_run};
 use multibeam_model::outcome::SpecState;
-use multibeam_results::summary::{RunState, Summary};
-use multibeam_view::fixture::{ScriptedRun, at, busy_run};
+use multibeam_run_format::summary::{RunState, Summary};
 
 use super::log::{LogPageFilter, LogTail, MAX_SPECS};
 use super::{PageUrls, run, runs};

@@ -39,7 +39,7 @@ pub async fn inspect(path: &Path) -> Result<Binary, DiscoverError> {
 ///
 /// # Errors
 /// [`DiscoverError`] if it is missing, unreadable, or not executable.
-pub fn check_executable(path: &Path) -> Result<(), DiscoverError> {
+pub(crate) fn check_executable(path: &Path) -> Result<(), DiscoverError> {
     open(path).map(drop)
 }
 

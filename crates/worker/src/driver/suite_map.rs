@@ -159,13 +159,8 @@ impl SuiteMap {
         self.parallel.iter().chain(&self.serial).flatten()
     }
 
-    /// The index that says that there are no more groups.
-    pub fn past_the_end(&self) -> u32 {
-        u32::try_from(self.parallel.len()).expect("a suite has fewer than 2^32 groups")
-    }
-
     /// The specs of a parallel group.
-    pub fn parallel_group(&self, group: GroupId) -> Option<&[ExpectedSpec]> {
+    pub(crate) fn parallel_group(&self, group: GroupId) -> Option<&[ExpectedSpec]> {
         self.parallel.get(group.0 as usize).map(Vec::as_slice)
     }
 

@@ -22,10 +22,10 @@ use crate::spool::Spool;
 /// First argument of a guard: `multibeam guard SPOOL LIMIT LEASE NAME PROGRAM ARGS...`. SPOOL is the file for the
 /// suite's output, and LIMIT its size limit. LEASE is the time at which the suite is killed unless the worker renews
 /// it. NAME becomes the suite's `argv[0]`.
-pub const GUARD_COMMAND: &str = "guard";
+pub(crate) const GUARD_COMMAND: &str = "guard";
 
 /// First argument of the helper process through which the guard starts the suite. See the `child` module.
-pub const EXEC_COMMAND: &str = "guard-exec";
+pub(crate) const EXEC_COMMAND: &str = "guard-exec";
 
 /// How often the tree is searched for remaining processes while it is being killed.
 const KILL_INTERVAL: Duration = Duration::from_millis(20);

@@ -44,7 +44,7 @@ use crate::blocking;
 
 /// The largest request body that is kept whole, in bytes. This is generous, because a report contains all
 /// output of its spec. A larger report is cut.
-pub const DEFAULT_BODY_LIMIT: usize = 256 << 20;
+pub(crate) const DEFAULT_BODY_LIMIT: usize = 256 << 20;
 
 /// How a suite process talks to its server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,7 +147,7 @@ impl Server {
 
     /// Subscribes to errors about invalid messages. Such messages then get no answer, so that their process waits until
     /// it is killed. Without a subscriber they get an error status.
-    pub fn subscribe_message_errors(&mut self) -> mpsc::Receiver<MessageError> {
+    pub(crate) fn subscribe_message_errors(&mut self) -> mpsc::Receiver<MessageError> {
         let (sender, receiver) = mpsc::channel(1);
         self.message_errors = Some(sender);
         receiver

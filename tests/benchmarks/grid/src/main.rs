@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use multibeam_conformance::catalog::{Catalog, Test};
+use multibeam_durations::{DurationEstimator, History};
 use multibeam_forecast::{
     ClusterScenario, ProcessOverheads, Scenario, SeededRng, TargetScenario, simulate,
 };
-use multibeam_history::{DurationEstimator, History};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::run::Concurrency;
 use multibeam_model::{ClusterId, GroupId, TargetId};

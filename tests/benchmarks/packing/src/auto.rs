@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
+use multibeam_durations::DurationEstimator;
 use multibeam_forecast::{ActualDurations, Environment, Scenario, remaining_times};
-use multibeam_history::DurationEstimator;
 use multibeam_model::load::{Capacity, HostId, Load, MAX_PROCESSES};
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::{ClusterId, GroupId, Moment, TargetId};

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use multibeam_coordinator::plan::target_plan;
+use multibeam_durations::DurationEstimator;
 use multibeam_ginkgo::admission::DiscoveryRecord;
-use multibeam_history::DurationEstimator;
 use multibeam_model::TargetId;
 use multibeam_model::run::Limits;
 use multibeam_rt::packed::decompress_bounded;

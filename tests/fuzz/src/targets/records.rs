@@ -3,7 +3,7 @@
 use multibeam_evidence::cause::{ReportedFailure, find_infrastructure_cause};
 use multibeam_evidence::message::condense_object_dumps;
 use multibeam_evidence::record;
-use multibeam_results::triage::Triage;
+use multibeam_run_format::triage::Triage;
 use multibeam_shards::command::{LocatedCommandRecord, assess_commands};
 use multibeam_shards::merge::{Invocation, Job, group_into_targets};
 use multibeam_shards::{MergeRecord, ShardRecord};

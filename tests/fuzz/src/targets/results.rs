@@ -4,7 +4,7 @@
 use multibeam_model::Timestamp;
 use multibeam_reader::TargetRunStatus;
 use multibeam_reader::checksums::{CHECKSUMS_FILE, Checksums};
-use multibeam_results::plugins::{PluginJson, ResultFormat};
+use multibeam_run_format::plugins::{PluginJson, ResultFormat};
 
 pub(crate) fn check(data: &[u8]) -> bool {
     let mut is_accepted = multibeam_reader::sonobuoy_results(data).is_ok_and(|tree| {

@@ -13,7 +13,7 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
-use multibeam_history::{History, Labels};
+use multibeam_durations::{History, Labels};
 use serde::Serialize;
 
 use super::{DurationFilter, matching_entries};

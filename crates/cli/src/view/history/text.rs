@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use multibeam_history::History;
+use multibeam_durations::History;
 
 use super::{DurationFilter, matching_entries};
 use crate::terminal::{Line, Role, Style, count, precise_duration};

@@ -7,7 +7,7 @@ use multibeam_forecast::{
     ClusterScenario, GroupExecution as Execution, TargetForecast, TargetScenario,
     WHAT_IF_EXTRA_PROCESSES,
 };
-use multibeam_pages::{Bar, BarKind, Column, Lane, Page, Row, Timeline, escape_unprintable, table};
+use multibeam_html::{Bar, BarKind, Column, Lane, Page, Row, Timeline, escape_unprintable, table};
 
 use super::{PlanView, UNKNOWN_TIME_TEXT};
 use crate::terminal::{count, short_duration};

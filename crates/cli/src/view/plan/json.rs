@@ -25,8 +25,8 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::Duration;
 
+use multibeam_durations::EstimateBasis;
 use multibeam_forecast::GroupExecution;
-use multibeam_history::EstimateBasis;
 use serde::Serialize;
 
 use super::PlanView;

@@ -8,17 +8,7 @@ use std::path::{Path, PathBuf};
 use kube::config::Kubeconfig;
 use multibeam_files::AtomicFile;
 
-use super::ClusterAccess;
 use crate::client::error::ClusterError;
-
-/// Writes a kubeconfig for the suite processes to `dir/kubeconfig`, and returns that path. `dir` must exist. The file
-/// has mode 0600, absolute paths, and only the chosen context, which is set as current.
-///
-/// # Errors
-/// If the user's kubeconfig cannot be read, lacks the context, or the copy cannot be written.
-pub fn write_private_copy(access: &ClusterAccess, dir: &Path) -> Result<PathBuf, ClusterError> {
-    write_kubeconfig(&access.cluster, &access.load_context()?.kubeconfig, dir)
-}
 
 pub(crate) fn write_kubeconfig(
     cluster: &str,

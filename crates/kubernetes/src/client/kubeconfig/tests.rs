@@ -214,3 +214,7 @@ fn what_kubectl_reads_is_read_the_same_way() {
         assert_eq!(selected.user().exec.unwrap().args.unwrap(), ["a"], "{text}");
     }
 }
+
+fn write_private_copy(access: &ClusterAccess, dir: &Path) -> Result<PathBuf, ClusterError> {
+    private::write_kubeconfig(&access.cluster, &access.load_context()?.kubeconfig, dir)
+}

@@ -90,7 +90,7 @@ impl PodAllowance {
     }
 
     /// The smallest allowance of any node.
-    pub fn min_per_node(&self) -> u32 {
+    pub(crate) fn min_per_node(&self) -> u32 {
         self.0.values().copied().min().unwrap_or(u32::MAX)
     }
 

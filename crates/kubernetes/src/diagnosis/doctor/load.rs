@@ -108,18 +108,6 @@ impl NodeRequests {
         Self(nodes)
     }
 
-    /// The free capacity of the usable nodes without resource pressure. `None` if there is no such node, in which case
-    /// only specs that need no node can pass.
-    ///
-    /// # Errors
-    /// If the nodes cannot be read.
-    pub async fn read_free_capacity(
-        &self,
-        cluster: &Cluster,
-    ) -> Result<Option<Capacity>, ClusterError> {
-        Ok(self.free_capacity_on(&NodeSnapshot::read(cluster).await?))
-    }
-
     /// Returns the free capacity of those `nodes` that are usable and have no resource pressure, or `None` if there are
     /// none.
     pub fn free_capacity_on(&self, nodes: &NodeSnapshot) -> Option<Capacity> {

@@ -29,7 +29,7 @@ pub struct Executable {
 /// Why this host cannot start a dynamically linked program.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum LoadError {
+pub(crate) enum LoadError {
     /// The loader is missing, as on Alpine and NixOS, or for a program of another architecture.
     #[error("it needs the loader {}, which this host lacks", .0.display())]
     NoLoader(PathBuf),
@@ -87,7 +87,7 @@ impl Executable {
     ///
     /// # Errors
     /// If this host cannot start it.
-    pub fn libraries(
+    pub(crate) fn libraries(
         &self,
         env: &BTreeMap<String, String>,
     ) -> Result<BTreeMap<String, PathBuf>, LoadError> {

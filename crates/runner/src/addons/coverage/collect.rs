@@ -8,9 +8,9 @@ use multibeam_coverage::answers::Counts;
 use multibeam_coverage::schedule::{Schedule, SpecExecution};
 use multibeam_coverage::{AuditLogSet, ReleaseFallback, Store, StoreError};
 use multibeam_ginkgo::report::{SpecSummary, read_raw_reports};
-use multibeam_results::TargetJson;
-use multibeam_results::layout::REPORT_JSON;
-use multibeam_results::run_json::timestamp_from_go;
+use multibeam_run_format::TargetJson;
+use multibeam_run_format::layout::REPORT_JSON;
+use multibeam_run_format::run_json::timestamp_from_go;
 use serde_json::value::RawValue;
 
 use super::description;
@@ -24,7 +24,7 @@ use crate::support::notice::Notices;
 
 /// Collects the coverage of a run whose results were just written to `directory`, if its run file enables coverage. A
 /// repeated call adds only new requests. A failure is reported as a notice, and does not change the run's outcome.
-pub fn collect_api_coverage(directory: &Path, notices: &Notices) {
+pub(crate) fn collect_api_coverage(directory: &Path, notices: &Notices) {
     let Some(sources) = AuditSources::load(directory) else { return };
     let Some(run_results) = RunResults::try_in_directory(directory) else { return };
     notices.info("reading the audit events of the run");

@@ -6,10 +6,10 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use crate::addons::coverage::webhook::bind;
 use multibeam_conformance::MinorRelease;
 use multibeam_model::run::RunSpec;
 use multibeam_runfile::{CLUSTER_NAME_PLACEHOLDER, Coverage};
-use multibeam_webhook::bind;
 use serde::{Deserialize, Serialize};
 
 use super::description::fetch_missing_openapi;

@@ -6,9 +6,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use crate::addons::coverage::webhook::Webhook;
 use http::StatusCode;
 use multibeam_rt::tls::Security;
-use multibeam_webhook::Webhook;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;

@@ -7,14 +7,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures::future::join_all;
+use multibeam_html::short_duration;
 use multibeam_kubernetes::plugins::{
     PluginDeployment, PluginPod, PluginPodError, PluginPodEvent, PluginResultFiles,
 };
 use multibeam_model::outcome::Verdict;
-use multibeam_pages::short_duration;
 use multibeam_reader::{TargetRunStatus, TestRole, plugins::read};
-use multibeam_results::layout::is_single_path_component;
-use multibeam_results::plugins::{
+use multibeam_run_format::layout::is_single_path_component;
+use multibeam_run_format::plugins::{
     JOB_NODE_NAME, LOGS, PARTIAL_RESULTS_DIR, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson, PodJson,
 };
 use multibeam_text::count;

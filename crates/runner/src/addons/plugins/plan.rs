@@ -8,8 +8,8 @@ use std::time::Duration;
 use multibeam_kubernetes::plugins::PluginDefinition;
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_model::secrets::{Redactor, is_secret};
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::plugins::ResultFormat;
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::plugins::ResultFormat;
 use serde::{Deserialize, Serialize};
 
 use super::options::PluginOptions;

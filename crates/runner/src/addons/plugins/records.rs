@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use multibeam_reader::plugins::read_plugin_records;
-use multibeam_results::RunJson;
-use multibeam_results::plugins::{PLUGIN_JSON, PLUGINS, PluginJson};
+use multibeam_run_format::RunJson;
+use multibeam_run_format::plugins::{PLUGIN_JSON, PLUGINS, PluginJson};
 
 use crate::results::runs::checksums::verify_plugin_checksums;
 use crate::support::files::{WriteError, write_atomically};

@@ -10,13 +10,13 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
 use multibeam_reader::plugins::read_plugin_records;
-use multibeam_results::RunJson;
-use multibeam_results::plugins::{
+use multibeam_run_dir::{FinishingStep, Phase, RunDirOwner};
+use multibeam_run_format::RunJson;
+use multibeam_run_format::plugins::{
     Driver, ONLY_PLUGINS_REASON, PLUGIN_JSON_FORMAT, PluginJson, PluginState, ResultFormat,
     latest_time, worst_verdict,
 };
-use multibeam_results::run_json::TargetJson;
-use multibeam_state::{FinishingStep, Phase, RunDirOwner};
+use multibeam_run_format::run_json::TargetJson;
 use tokio::sync::{Mutex, watch};
 
 use super::plan::PluginPlan;

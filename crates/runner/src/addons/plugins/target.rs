@@ -16,7 +16,7 @@ use multibeam_kubernetes::{
 };
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::plugins::read_plugin_records;
-use multibeam_results::plugins::{PluginJson, PluginState};
+use multibeam_run_format::plugins::{PluginJson, PluginState};
 use tokio::sync::{Mutex, watch};
 
 use super::execute::PluginRun;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::RunSpec;
-use multibeam_results::layout::RunDirectory;
+use multibeam_run_format::layout::RunDirectory;
 use multibeam_shards::{Shard, changing_name_locations};
 
 use crate::setup::run_file::origin::RunOrigin;

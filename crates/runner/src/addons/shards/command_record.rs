@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 
 use multibeam_reader::checksums::{COMMAND_JOB_FILE, sha256};
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
-use multibeam_results::layout::RunDirectory;
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::layout::RunDirectory;
 use multibeam_shards::command::CommandRecord;
 use multibeam_shards::{FORMAT, RecordError, Shard};
-use multibeam_state::RunDirOwner;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 

@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use multibeam_coordinator::CatalogFilter;
+use multibeam_durations::{History, file};
 use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::report::GoTime;
-use multibeam_history::{History, file};
 use multibeam_model::run::RunSpec;
 use multibeam_model::worker_options::is_worker_variable;
 use multibeam_model::{TargetId, Timestamp};
 use multibeam_reader::checksums::COMMAND_JOB_FILE;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
-use multibeam_results::layout::RunDirectory;
+use multibeam_run_format::layout::RunDirectory;
 use multibeam_shards::merge::Invocation;
 use multibeam_shards::{
     DivisionRecord, FORMAT, SHARD_JSON, SHARD_LABEL, Shard, ShardRecord, TargetRecord,

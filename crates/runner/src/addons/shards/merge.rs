@@ -6,17 +6,17 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use multibeam_history::{History, Labels, file};
+use multibeam_durations::{History, Labels, file};
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::{RunResults, own};
-use multibeam_results::RunJson;
-use multibeam_results::expected::{ExpectedResults, MatrixScope};
-use multibeam_results::layout::{HTML_REPORT, RunDirectory, TIMELINE};
-use multibeam_results::status::status_from_run_json;
-use multibeam_results::triage::Triage;
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::RunJson;
+use multibeam_run_format::expected::{ExpectedResults, MatrixScope};
+use multibeam_run_format::layout::{HTML_REPORT, RunDirectory, TIMELINE};
+use multibeam_run_format::status::status_from_run_json;
+use multibeam_run_format::triage::Triage;
 use multibeam_shards::merge::{MergedSummary, drop_earlier_pipelines, group_into_targets};
 use multibeam_shards::{FORMAT, MERGED_JSON, MergeRecord};
-use multibeam_state::RunDirOwner;
 
 use super::cover_profiles::{COVER_PROFILE_FILE, merge_coverage_profiles};
 use super::find::{MergeInputs, find_merge_inputs};

@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use multibeam_durations::file::{self, RowDefaults};
+use multibeam_durations::{DurationEstimator, History, Labels};
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_history::file::{self, RowDefaults};
-use multibeam_history::{DurationEstimator, History, Labels};
 use multibeam_shards::{Division, Shard};
 
 use super::changing_names::ChangingSpecNames;

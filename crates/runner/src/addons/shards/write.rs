@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 use multibeam_ginkgo::render::{ReportDialect, ReportSource, console};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_reader::checksums::{CHECKSUMS_FILE, COMMAND_JOB_FILE};
-use multibeam_results::context::SHARD_DIRECTORY_PREFIX;
-use multibeam_results::expected::EXPECTED_JSON;
-use multibeam_results::layout::{
+use multibeam_run_format::context::SHARD_DIRECTORY_PREFIX;
+use multibeam_run_format::expected::EXPECTED_JSON;
+use multibeam_run_format::layout::{
     E2E_LOG, HTML_REPORT, MATRIX_JUNIT, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE,
     is_single_path_component,
 };
-use multibeam_results::problem::{Problem, ProblemKind};
-use multibeam_results::triage::{TRIAGE_JSON, Triage};
+use multibeam_run_format::problem::{Problem, ProblemKind};
+use multibeam_run_format::triage::{TRIAGE_JSON, Triage};
 use multibeam_shards::merge::{Job, JoinedReport, MergedEntry, MergedTarget, Report, join_reports};
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 

@@ -1,6 +1,6 @@
 //! Compares a run's reports with the user's list of known failures, in which each entry is called a note. For a rerun,
 //! also checks that the specs that failed earlier have results. This module only lists problems:
-//! [`Conclusion`](multibeam_results::Conclusion) decides whether the CI job passes.
+//! [`Conclusion`](multibeam_run_format::Conclusion) decides whether the CI job passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,9 +14,9 @@ use multibeam_model::spec_id::{NameSource, SpecList};
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::RunResults;
 use multibeam_reader::plugins::read_plugin_records;
-use multibeam_results::problem::{Problem, ProblemKind};
-use multibeam_results::triage::{KnownFailureComparison, KnownFailureSpec, Triage};
-use multibeam_results::{RunJson, TargetJson};
+use multibeam_run_format::problem::{Problem, ProblemKind};
+use multibeam_run_format::triage::{KnownFailureComparison, KnownFailureSpec, Triage};
+use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_text::{count, sanitize_line};
 use serde::{Deserialize, Serialize};
 

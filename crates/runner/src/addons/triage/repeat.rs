@@ -9,7 +9,7 @@ use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_model::spec_id::SpecId;
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::RunResults;
-use multibeam_results::triage::{FailedRound, PassFailTally};
+use multibeam_run_format::triage::{FailedRound, PassFailTally};
 use multibeam_text::shorten;
 
 use super::target_report::TargetSpecReport;

@@ -5,9 +5,9 @@ use multibeam_ginkgo::render::ReportSource as _;
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_model::spec_id::{SpecId, SpecList};
 use multibeam_reader::RunResults;
-use multibeam_results::TargetJson;
-use multibeam_results::layout::REPORT_JSON;
-use multibeam_results::run_json::SessionJson;
+use multibeam_run_format::TargetJson;
+use multibeam_run_format::layout::REPORT_JSON;
+use multibeam_run_format::run_json::SessionJson;
 
 use crate::results::runs::report_file::ReportFile;
 use crate::support::error::Error;

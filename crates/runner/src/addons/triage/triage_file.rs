@@ -6,13 +6,13 @@ use std::path::Path;
 use multibeam_reader::checksums::{Checksums, ERROR_MARKER_FILE};
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_reader::read_file_with_limit;
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::problem::{Problem, ProblemKind};
-use multibeam_results::triage::{
+use multibeam_run_dir::{Activity, FinishingStep, Phase, RunDirOwner, observe_phase};
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::problem::{Problem, ProblemKind};
+use multibeam_run_format::triage::{
     KnownFailureComparison, PassFailTally, TRIAGE_FORMAT, TRIAGE_JSON, Triage, UncheckedSkips,
 };
-use multibeam_results::{Conclusion, RunJson, stored};
-use multibeam_state::{Activity, FinishingStep, Phase, RunDirOwner, observe_phase};
+use multibeam_run_format::{Conclusion, RunJson, stored};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +55,7 @@ struct TriageFile {
 ///
 /// # Errors
 /// When the file is damaged, or has another format.
-pub fn read_triage(run_dir: &Path) -> Result<Triage, Error> {
+pub(crate) fn read_triage(run_dir: &Path) -> Result<Triage, Error> {
     let mut triage = read_file(run_dir)?;
     // A process that was killed after writing the reports may not have classified the failures, so mark the triage as
     // unfinished.

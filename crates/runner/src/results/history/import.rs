@@ -6,8 +6,8 @@ use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use multibeam_history::file::{self, FileError, Problems, RowDefaults, RowError};
-use multibeam_history::{History, Labels, should_record_duration};
+use multibeam_durations::file::{self, FileError, Problems, RowDefaults, RowError};
+use multibeam_durations::{History, Labels, should_record_duration};
 use multibeam_model::Timestamp;
 use multibeam_model::idle_waits;
 use multibeam_model::measurement::{Measurement, SpecTiming};

@@ -7,8 +7,8 @@ use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
-use multibeam_history::History;
-use multibeam_history::file::{self, FileError, ParsedHistory, RowDefaults};
+use multibeam_durations::History;
+use multibeam_durations::file::{self, FileError, ParsedHistory, RowDefaults};
 use multibeam_model::measurement::Measurement;
 
 use crate::support::error::format_error_chain;

@@ -6,10 +6,10 @@ use std::path::Path;
 use multibeam_conformance::catalog::Test;
 use multibeam_conformance::rules::{Level, Outcome, Rule, Status};
 use multibeam_conformance::{Evidence, Verdict, VerificationReport, verify_with};
+use multibeam_html_report::input::{Certificate, ConformanceAnswer, ConformanceListEntry, Problem};
 use multibeam_model::spec_text::collapse_white_space;
-use multibeam_report::input::{Certificate, ConformanceAnswer, ConformanceListEntry, Problem};
-use multibeam_results::layout::{E2E_LOG, JUNIT};
-use multibeam_results::{RunJson, TargetJson};
+use multibeam_run_format::layout::{E2E_LOG, JUNIT};
+use multibeam_run_format::{RunJson, TargetJson};
 
 use crate::results::certification::{
     default_verification_request, read_certification_files, verify_certifiability,

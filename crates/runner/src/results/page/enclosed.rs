@@ -5,7 +5,7 @@ use std::path::Path;
 
 use multibeam_reader::unpack::UnpackedRuns;
 use multibeam_reader::{ReadError, RunLocationKind, RunResults};
-use multibeam_results::layout::RunDirectory;
+use multibeam_run_format::layout::RunDirectory;
 
 use super::run_data;
 use crate::results::runs::conclusion::conclusion_in;

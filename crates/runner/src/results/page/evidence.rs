@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use multibeam_evidence::record::{EVIDENCE_DIR, Evidence, FailedSpecEvidence};
-use multibeam_report::evidence::TargetEvidence;
+use multibeam_html_report::evidence::TargetEvidence;
 use multibeam_rt::walk::files_below;
 
 use crate::results::runs::files::read_lost_worker_files;

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use multibeam_html_report::causes::{RecognizedCause, group_failures_by_cause};
+use multibeam_html_report::clusters::ClusterBreakdown;
+use multibeam_html_report::input::Run;
+use multibeam_html_report::reading::Failure;
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_reader::roster::OmittedSpecs;
-use multibeam_report::causes::{RecognizedCause, group_failures_by_cause};
-use multibeam_report::clusters::ClusterBreakdown;
-use multibeam_report::input::Run;
-use multibeam_report::reading::Failure;
-use multibeam_results::TargetJson;
-use multibeam_results::layout::RUN_JSON;
+use multibeam_run_format::TargetJson;
+use multibeam_run_format::layout::RUN_JSON;
 use serde::{Deserialize, Serialize};
 
 use super::run_data::{cluster_breakdowns, read_target_report};
@@ -151,7 +151,7 @@ impl HtmlReport {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_report::log::Step;
+    use multibeam_html_report::log::Step;
     use serde_json::json;
 
     use super::*;

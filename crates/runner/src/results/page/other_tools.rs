@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use multibeam_conformance::input;
+use multibeam_html_report::foreign;
+use multibeam_html_report::input::{Run, Target};
 use multibeam_images::upstream_release;
-use multibeam_report::foreign;
-use multibeam_report::input::{Run, Target};
 
 use super::certificate::foreign_certification_section;
 use crate::results::runs::read::send_reader_warnings;

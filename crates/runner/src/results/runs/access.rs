@@ -3,10 +3,10 @@
 use std::future::pending;
 use std::time::Duration;
 
-use multibeam_results::layout::RunDirectory;
-use multibeam_state::{
+use multibeam_run_dir::{
     Activity, FinishingStep, Phase, RunDirOwner, observe_phase, other_writing_host,
 };
+use multibeam_run_format::layout::RunDirectory;
 use multibeam_text::sanitize_line;
 use tokio::time::{Instant, sleep};
 
@@ -157,7 +157,7 @@ impl RunAccess {
 ///
 /// # Errors
 /// When the run is in progress here, or may be in progress on another host.
-pub async fn lock_run_directory(
+pub(crate) async fn lock_run_directory(
     directory: &RunDirectory,
     notices: &Notices,
 ) -> Result<RunDirOwner, Error> {

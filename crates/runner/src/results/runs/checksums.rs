@@ -9,11 +9,11 @@ use multibeam_reader::checksums::{
     CHECKSUMS_FILE, COMMAND_JOB_FILE, Checksums, ERROR_MARKER_FILE, is_essential_file, sha256,
 };
 use multibeam_reader::{ReadError, RunResults};
-use multibeam_results::expected::EXPECTED_JSON;
-use multibeam_results::layout::{MATRIX_JUNIT, RUN_JSON, TIMELINE};
-use multibeam_results::triage::TRIAGE_JSON;
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::expected::EXPECTED_JSON;
+use multibeam_run_format::layout::{MATRIX_JUNIT, RUN_JSON, TIMELINE};
+use multibeam_run_format::triage::TRIAGE_JSON;
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
-use multibeam_state::RunDirOwner;
 
 use crate::addons::snapshot::SNAPSHOTS_DIR;
 use crate::support::error::Error;

@@ -5,11 +5,11 @@ use std::path::Path;
 
 use multibeam_reader::RunResults;
 use multibeam_reader::checksums::ERROR_MARKER_FILE;
-use multibeam_results::Conclusion;
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::problem::{Problem, ProblemKind};
-use multibeam_results::triage::Triage;
-use multibeam_state::{Phase, RunDirOwner, observe_phase};
+use multibeam_run_dir::{Phase, RunDirOwner, observe_phase};
+use multibeam_run_format::Conclusion;
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::problem::{Problem, ProblemKind};
+use multibeam_run_format::triage::Triage;
 
 use super::access::wait_while_phase;
 use super::fetch::{fetch_all_result_files, fetch_summary, fetch_unchecked_skips};

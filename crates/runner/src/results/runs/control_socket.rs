@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use multibeam_proto::control::Empty;
 use multibeam_proto::control::control_client::ControlClient;
-use multibeam_results::layout::RunDirectory;
 use multibeam_rt::uds;
+use multibeam_run_format::layout::RunDirectory;
 use tokio::time::sleep;
 use tonic::Status;
 use tonic::transport::Channel;

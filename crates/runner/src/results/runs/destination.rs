@@ -8,16 +8,16 @@ use multibeam_coordinator::files::folder::SUITE_FILES_DIRECTORY;
 use multibeam_evidence::record::EVIDENCE_DIR;
 use multibeam_files::{OutputDir, OutputError};
 use multibeam_reader::checksums::CHECKSUMS_FILE;
-use multibeam_results::RunJson;
-use multibeam_results::context::CONTEXT_JSON;
-use multibeam_results::expected::EXPECTED_JSON;
-use multibeam_results::layout::{
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::RunJson;
+use multibeam_run_format::context::CONTEXT_JSON;
+use multibeam_run_format::expected::EXPECTED_JSON;
+use multibeam_run_format::layout::{
     HTML_REPORT, MATRIX_JUNIT, RUN_JSON, RunDirectory, TARGET_FILES, TIMELINE,
 };
-use multibeam_results::plugins::PLUGINS;
-use multibeam_results::triage::TRIAGE_JSON;
+use multibeam_run_format::plugins::PLUGINS;
+use multibeam_run_format::triage::TRIAGE_JSON;
 use multibeam_shards::SHARD_JSON;
-use multibeam_state::RunDirOwner;
 
 use super::find::read_summary;
 use super::write::lock_output_dir;

@@ -9,9 +9,9 @@ use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_reader::own::{self, is_from_other_tool};
 use multibeam_reader::{Run, RunResults, plugins};
-use multibeam_results::RunJson;
-use multibeam_results::layout::REPORT_JSON;
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_run_format::RunJson;
+use multibeam_run_format::layout::REPORT_JSON;
 
 use super::access::{RunAccess, still_starting_error};
 use super::conclusion::wait_for_run_files;

@@ -5,12 +5,12 @@ use std::path::Path;
 
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_model::run::TargetSpec;
-use multibeam_results::expected::{
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::expected::{
     EXPECTED_JSON, EXPECTED_JSON_FORMAT, ExpectedResults, ExpectedTarget, MatrixScope,
     RunFileOutline,
 };
 use multibeam_runfile::Severity;
-use multibeam_state::RunDirOwner;
 use multibeam_text::truncate_to_bytes;
 use sha2::{Digest as _, Sha256};
 

@@ -8,9 +8,9 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use multibeam_reader::limits::MAX_BUILD_FILE_BYTES;
-use multibeam_results::build::ProwBuild;
-use multibeam_results::export::{ExportMetadata, testgrid};
-use multibeam_results::{ExportError, TargetJson};
+use multibeam_run_format::build::ProwBuild;
+use multibeam_run_format::export::{ExportMetadata, testgrid};
+use multibeam_run_format::{ExportError, TargetJson};
 pub use sonobuoy::{sonobuoy_archive, write_sonobuoy_archive};
 
 use super::read::RunResults;

@@ -12,11 +12,11 @@ use multibeam_model::SpecState;
 use multibeam_model::run::RunSpec;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{Chunk, FetchRequest};
-use multibeam_results::layout::{MATRIX_JUNIT, RUN_JSON, SPEC_JSON, TARGET_FILES};
-use multibeam_results::run_json::{RunJson, RunJsonError};
-use multibeam_results::triage::UncheckedSkips;
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_state::{Activity, Phase, RunDirOwner};
+use multibeam_run_dir::{Activity, Phase, RunDirOwner};
+use multibeam_run_format::layout::{MATRIX_JUNIT, RUN_JSON, SPEC_JSON, TARGET_FILES};
+use multibeam_run_format::run_json::{RunJson, RunJsonError};
+use multibeam_run_format::triage::UncheckedSkips;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 use tonic::{Code, Status};
@@ -205,7 +205,7 @@ pub(crate) async fn fetch_catalog(
 ///
 /// # Errors
 /// When it cannot be fetched.
-pub async fn parse_target_file<T: Send + 'static>(
+pub(crate) async fn parse_target_file<T: Send + 'static>(
     results: &ResultsClient<Endpoints>,
     run: &str,
     target: u32,
@@ -229,7 +229,7 @@ pub async fn parse_target_file<T: Send + 'static>(
 
 /// A blocking reader for a file that is being downloaded.
 #[derive(Debug)]
-pub struct DownloadReader {
+pub(crate) struct DownloadReader {
     chunks: mpsc::Receiver<Chunk>,
     unread: Chunk,
 }

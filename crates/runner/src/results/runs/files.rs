@@ -6,13 +6,13 @@ use std::fs;
 use std::path::Path;
 
 use multibeam_coordinator::files::folder::TargetFileWriter;
+use multibeam_html_report::evidence::describe_lost_files;
 use multibeam_model::attachment::{CLUSTER_JSON, LOST_FILES_JSON, OmittedFiles};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::files_client::FilesClient;
 use multibeam_proto::coordinator::v1::{GetFilesRequest, TargetFile};
-use multibeam_report::evidence::describe_lost_files;
-use multibeam_results::RunJson;
-use multibeam_results::context::{CONTEXT_JSON, ClusterFacts, SkipWithReason, TargetContext};
+use multibeam_run_format::RunJson;
+use multibeam_run_format::context::{CONTEXT_JSON, ClusterFacts, SkipWithReason, TargetContext};
 use tonic::{Code, Status, Streaming};
 
 use super::fetch::fetch_summary;

@@ -5,10 +5,10 @@ use std::{fs, io};
 
 use multibeam_reader::own::NoResultsReason;
 use multibeam_reader::{ReadError, RunResults, own};
-use multibeam_results::RunJson;
-use multibeam_results::expected::ExpectedResults;
-use multibeam_results::layout::RunDirectory;
-use multibeam_state::{RunDirOwner, observe_phase, was_executed_in};
+use multibeam_run_dir::{RunDirOwner, observe_phase, was_executed_in};
+use multibeam_run_format::RunJson;
+use multibeam_run_format::expected::ExpectedResults;
+use multibeam_run_format::layout::RunDirectory;
 
 use super::conclusion::conclusion_in;
 use super::paste::{RunAt, format_command};
@@ -28,7 +28,10 @@ pub(crate) fn read_summary(run: &RunDirectory) -> Option<RunJson> {
 ///
 /// # Errors
 /// When there is no such run, or the prefix is ambiguous.
-pub fn find_run_directory(results_dir: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
+pub(crate) fn find_run_directory(
+    results_dir: &Path,
+    run: Option<&str>,
+) -> Result<RunDirectory, Error> {
     Ok(own::find_run_by_id_or_path(results_dir, run)?)
 }
 

@@ -9,7 +9,7 @@ use multibeam_coordinator::last_runs::{LastRunMetrics, RunEnding};
 use multibeam_model::RunId;
 use multibeam_proto::aggregator::v1::RunState;
 use multibeam_proto::coordinator::v1::ListRunsRequest;
-use multibeam_results::run_json::timestamp_from_go;
+use multibeam_run_format::run_json::timestamp_from_go;
 use multibeam_runfile::is_run_or_cluster_name;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;

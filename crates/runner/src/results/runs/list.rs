@@ -7,9 +7,9 @@ use multibeam_proto::cancelled_runs::CancelledRuns;
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_reader::own::all_run_directories;
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::summary::{RunState, Summary};
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::summary::{RunState, Summary};
 use serde::{Serialize, Serializer};
 
 use super::summarize::summarize_directory;

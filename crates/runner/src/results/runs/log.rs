@@ -11,7 +11,7 @@ use multibeam_model::SpecState;
 use multibeam_model::spec_id::{SpecId, SpecList};
 use multibeam_reader::own::is_from_other_tool;
 use multibeam_reader::{Outcome, RunResults, TargetRun, Test, read_with_observer};
-use multibeam_results::layout::REPORT_JSON;
+use multibeam_run_format::layout::REPORT_JSON;
 use serde_json::value::RawValue;
 
 use super::read::read_named_run;

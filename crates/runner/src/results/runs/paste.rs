@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use multibeam_results::RunJson;
+use multibeam_run_format::RunJson;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_text::shell::{flag_with_value, quote_word};
 

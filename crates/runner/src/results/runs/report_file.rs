@@ -11,15 +11,15 @@ use multibeam_ginkgo::render::{
 };
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader, read_raw_reports};
 use multibeam_ginkgo::version::Version;
-use multibeam_results::layout::{JUNIT, MATRIX_JUNIT, REPORT_JSON};
-use multibeam_results::run_json::{RunJson, TargetJson};
+use multibeam_run_format::layout::{JUNIT, MATRIX_JUNIT, REPORT_JSON};
+use multibeam_run_format::run_json::{RunJson, TargetJson};
 
 use crate::support::error::{Error, ErrorKind};
 use crate::support::files::{read_error, write_atomically, write_file_with};
 
 /// The merged report of a target.
 #[derive(Debug)]
-pub struct ReportFile {
+pub(crate) struct ReportFile {
     /// The report format of the suite's Ginkgo version.
     pub dialect: ReportDialect,
     /// The report without its spec reports.
@@ -34,7 +34,7 @@ impl ReportFile {
     ///
     /// # Errors
     /// When it cannot be read.
-    pub fn for_target(run_dir: &Path, target: &TargetJson) -> Result<Self, Error> {
+    pub(crate) fn for_target(run_dir: &Path, target: &TargetJson) -> Result<Self, Error> {
         let ginkgo = target.suite.as_ref().and_then(|suite| suite.ginkgo.split(' ').next());
         let dialect =
             ReportDialect::new(ginkgo.and_then(Version::parse).unwrap_or(Version::NEWEST));

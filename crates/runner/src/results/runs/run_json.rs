@@ -7,9 +7,9 @@ use std::path::Path;
 
 use multibeam_ginkgo::report::GoTime;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
-use multibeam_results::RunJson;
-use multibeam_results::plugins::apply_plugin_verdicts;
-use multibeam_state::{Activity, FinishingStep, Phase, RunDirOwner};
+use multibeam_run_dir::{Activity, FinishingStep, Phase, RunDirOwner};
+use multibeam_run_format::RunJson;
+use multibeam_run_format::plugins::apply_plugin_verdicts;
 
 use super::masked_failures;
 use crate::addons::plugins::records;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use multibeam_html::short_duration;
 use multibeam_model::spec_id::{NameSource, SpecList};
 use multibeam_model::status::{RunStatus, RunningSpec, SessionStatus};
-use multibeam_pages::short_duration;
 use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_proto::progress::{AskRequest, Report};
 use multibeam_rt::clock::wall_ns;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use multibeam_model::secrets::redact_arguments;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_reader::own::{has_run_json, runs_in};
-use multibeam_results::RunJson;
-use multibeam_results::layout::{HTML_REPORT, RUN_JSON, RunDirectory};
-use multibeam_state::RunDirOwner;
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::RunJson;
+use multibeam_run_format::layout::{HTML_REPORT, RUN_JSON, RunDirectory};
 
 use super::checksums::write_with_checksum;
 use super::find::read_summary;

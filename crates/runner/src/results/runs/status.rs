@@ -8,13 +8,13 @@ use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::StatusRequest;
 use multibeam_reader::own::{all_run_directories, determine_run_state};
 use multibeam_reader::{ReadError, RunResults};
-use multibeam_results::RunJson;
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::status::status_from_run_json;
-use multibeam_results::summary::{RunState, Summary};
-use multibeam_state::{
+use multibeam_run_dir::{
     Activity, FinishingStep, Phase, RunDirOwner, other_active_host, was_executed_in,
 };
+use multibeam_run_format::RunJson;
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::status::status_from_run_json;
+use multibeam_run_format::summary::{RunState, Summary};
 use multibeam_text::sanitize_line;
 use tonic::Code;
 

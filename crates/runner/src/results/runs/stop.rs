@@ -1,7 +1,7 @@
 //! Stops or cancels a run that is executing in another process. A stopped run can be resumed; a cancel is permanent.
 
 use multibeam_proto::control::{CancelRequest, Empty};
-use multibeam_results::layout::RunDirectory;
+use multibeam_run_format::layout::RunDirectory;
 
 use super::access::{RunAccess, ensure_no_other_host_writes};
 use super::control_socket::call_control_service;

@@ -15,14 +15,14 @@ use multibeam_model::record::RunRecord;
 use multibeam_model::tested_clusters::TestedClusters;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_reader::checksums::{COMMAND_JOB_FILE, ERROR_MARKER_FILE};
-use multibeam_results::RunJson;
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::plugins::PLUGINS;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::memory;
 use multibeam_rt::server::serve;
 use multibeam_rt::tasks::TaskGroup;
-use multibeam_state::RunDirOwner;
+use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::RunJson;
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::plugins::PLUGINS;
 use nix::unistd::{AccessFlags, access};
 use tempfile::TempDir;
 use tonic::service::Routes;
@@ -83,7 +83,10 @@ impl OfflineLedger {
     ///
     /// # Errors
     /// When the ledger is damaged, or does not contain the run.
-    pub async fn open_with_lock(dir_lock: &RunDirOwner, notices: &Notices) -> Result<Self, Error> {
+    pub(crate) async fn open_with_lock(
+        dir_lock: &RunDirOwner,
+        notices: &Notices,
+    ) -> Result<Self, Error> {
         let directory = dir_lock.directory();
         require_ledger(directory)?;
         let (path, disk) = (directory.ledger(), DiskStallMonitor::start(directory.path(), notices));
@@ -179,7 +182,7 @@ fn copy_ledger(ledger: &Path) -> Result<TempDir, Error> {
 }
 
 /// Whether this user can change a file or directory.
-pub fn is_writable(path: &Path) -> bool {
+pub(crate) fn is_writable(path: &Path) -> bool {
     access(path, AccessFlags::W_OK).is_ok()
 }
 

@@ -3,10 +3,10 @@
 use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
 use multibeam_reader::own::{determine_run_state, no_results_reason, read_expected_results};
-use multibeam_results::layout::RunDirectory;
-use multibeam_results::problem::ProblemKind;
-use multibeam_results::summary::{Interruption, RunState, Summary};
-use multibeam_state::{other_writing_host, was_executed_in};
+use multibeam_run_dir::{other_writing_host, was_executed_in};
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::problem::ProblemKind;
+use multibeam_run_format::summary::{Interruption, RunState, Summary};
 
 use super::conclusion::read_conclusion;
 use super::paste::{RunAt, format_command};

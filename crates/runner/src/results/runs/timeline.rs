@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use multibeam_model::timeline::Timeline;
 use multibeam_proto::coordinator::v1::ReadTimelineRequest;
-use multibeam_results::layout::TIMELINE;
+use multibeam_run_format::layout::TIMELINE;
 
 use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};

@@ -8,10 +8,10 @@ use multibeam_proto::control::Empty;
 use multibeam_reader::RunResults;
 use multibeam_reader::checksums::CHECKSUMS_FILE;
 use multibeam_reader::own::{determine_run_state, is_from_other_tool};
-use multibeam_results::layout::{HTML_REPORT, RunDirectory};
-use multibeam_results::summary::RunState;
 use multibeam_rt::walk::files_below;
-use multibeam_state::{Activity, Phase, RunDirOwner};
+use multibeam_run_dir::{Activity, Phase, RunDirOwner};
+use multibeam_run_format::layout::{HTML_REPORT, RunDirectory};
+use multibeam_run_format::summary::RunState;
 
 use super::access::{RunAccess, lock_run_directory, lock_run_for_reading, still_starting_error};
 use super::checksums::clear_checksums_and_error_marker;

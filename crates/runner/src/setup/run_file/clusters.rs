@@ -26,7 +26,7 @@ pub struct ClusterSelection {
 
 /// A cluster that the user has chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ChosenCluster {
+pub(crate) struct ChosenCluster {
     /// The name of the cluster, unique among the chosen ones.
     pub name: String,
     /// The absolute path of the kubeconfig. `None` if the context's definition is split across several files in
@@ -38,7 +38,7 @@ pub struct ChosenCluster {
 
 impl ChosenCluster {
     /// The settings for connecting to the cluster.
-    pub fn connection_settings(&self) -> ClusterAccess {
+    pub(crate) fn connection_settings(&self) -> ClusterAccess {
         ClusterAccess {
             cluster: self.name.clone(),
             kubeconfig: self.kubeconfig.clone(),

@@ -30,7 +30,7 @@ pub(crate) fn require_valid_with_findings<T>(
 }
 
 /// Builds a diagnostic from a text. The first line may end with a hint; the other lines are output of another process.
-pub fn diagnostic_from_text(
+pub(crate) fn diagnostic_from_text(
     position: &SourcePosition,
     severity: Severity,
     code: Code,

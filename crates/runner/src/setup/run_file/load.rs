@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use multibeam_model::run::RunSpec;
-use multibeam_results::context::SkipWithReason;
+use multibeam_run_format::context::SkipWithReason;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
 use multibeam_runfile::{
     Code, Coverage, Diagnostics, Mode, PluginList, ResourceMention, RunFile, RunFileAnalysis,

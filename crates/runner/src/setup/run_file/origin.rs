@@ -24,14 +24,14 @@ type Finding<'a> = (Option<&'a SourcePosition>, String);
 
 impl<'a> RunOrigin<'a> {
     /// The position of a cluster's kubeconfig.
-    pub fn kubeconfig_position(self, name: &str) -> Option<&'a SourcePosition> {
+    pub(crate) fn kubeconfig_position(self, name: &str) -> Option<&'a SourcePosition> {
         self.find_position(
             |kind| matches!(kind, MentionedResource::Kubeconfig { cluster, .. } if cluster == name),
         )
     }
 
     /// The position of a target's suite.
-    pub fn suite_position(self, name: &str) -> Option<&'a SourcePosition> {
+    pub(crate) fn suite_position(self, name: &str) -> Option<&'a SourcePosition> {
         self.find_position(|kind| match kind {
             MentionedResource::Binary { target, .. }
             | MentionedResource::Release { target, .. } => target == name,

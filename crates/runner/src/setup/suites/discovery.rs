@@ -166,7 +166,7 @@ fn discovery_message(suite: &str, discovery: &Discovery, elapsed: Duration) -> S
     let timing = if discovery.cached {
         "from the cache".to_owned()
     } else {
-        format!("in {}", multibeam_pages::precise_duration(elapsed))
+        format!("in {}", multibeam_html::precise_duration(elapsed))
     };
     format!("read the specs of {suite} {timing}: {selected} of {} selected", count(total, "spec"))
 }

@@ -45,7 +45,7 @@ pub fn suite_source(registry: Option<&str>) -> Result<SuiteSource, ImageError> {
 ///
 /// # Errors
 /// When the suite cannot be downloaded or unpacked.
-pub async fn download_suite(
+pub(crate) async fn download_suite(
     source: &SuiteSource,
     release: &str,
     notices: &Notices,

@@ -53,7 +53,7 @@ pub async fn images_from_flags(
 ///
 /// # Errors
 /// When a suite cannot be fetched, or does not list its images.
-pub async fn images_by_cluster(
+pub(crate) async fn images_by_cluster(
     release: Option<&str>,
     registry: Option<&str>,
     mut run_file: Option<&mut LoadedRunFile>,
@@ -136,7 +136,7 @@ fn names_in_mirror(images: Vec<String>, mirror: Option<&str>) -> Result<Vec<Stri
 ///
 /// # Errors
 /// When their file cannot be used.
-pub fn pull_secret_of_run_file(
+pub(crate) fn pull_secret_of_run_file(
     run_file: Option<&LoadedRunFile>,
 ) -> Result<Option<PullSecret>, Error> {
     let mut targets = run_file.iter().flat_map(|run_file| &run_file.run.targets);
@@ -148,7 +148,7 @@ pub fn pull_secret_of_run_file(
 ///
 /// # Errors
 /// When the file cannot be read, or has no credentials.
-pub fn read_pull_secret(path: &str) -> Result<PullSecret, Error> {
+pub(crate) fn read_pull_secret(path: &str) -> Result<PullSecret, Error> {
     PullSecret::parse(&read_text(Path::new(path))?).ok_or_else(|| {
         Error::input(format!("expected JSON with `auths` in {path}"))
             .hint("`docker login` writes such a file if it has no credential store")

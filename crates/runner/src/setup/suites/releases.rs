@@ -79,7 +79,7 @@ pub(crate) async fn target_releases(run: &RunSpec) -> Vec<Option<String>> {
 
 /// The release of the first suite that runs on a cluster. `releases` has each target's release, as returned by
 /// `target_releases`.
-pub fn suite_release_for_cluster(
+pub(crate) fn suite_release_for_cluster(
     run: &RunSpec,
     releases: &[Option<String>],
     cluster: u32,

@@ -6,7 +6,6 @@ use std::io::Write as _;
 use std::path::Path;
 
 use multibeam_conformance::catalog::{Catalog, CatalogOrigin, KnownCatalogs};
-use multibeam_conformance::text::decode_lossy;
 use multibeam_conformance::{MinorRelease, certifiable_releases};
 use multibeam_kubernetes::{Finding, Severity};
 use multibeam_text::count;
@@ -39,10 +38,11 @@ pub(super) async fn cache_required_tests(
         .filter(|(_, cached)| cached.is_none() || !is_unchanged)?;
     let query = async |flag| query_suite(suite, flag).await.ok().filter(|output| output.is_success);
     let version = query("--version").await?;
-    decode_lossy(&version.stdout).lines().find(|line| line.trim() == release)?;
+    String::from_utf8_lossy(&version.stdout).lines().find(|line| line.trim() == release)?;
     let bytes = query("--list-conformance-tests").await?.stdout;
     let list =
-        Catalog::parse(CatalogOrigin::Binary(release.to_owned()), &decode_lossy(&bytes)).ok()?;
+        Catalog::parse(CatalogOrigin::Binary(release.to_owned()), &String::from_utf8_lossy(&bytes))
+            .ok()?;
     let (path, cached) =
         KnownCatalogs::in_cache(&cache::directory(notices)).cache_entry(release, is_official)?;
     let texts = BTreeSet::from_iter(list.tests().map(|test| &test.text));
@@ -62,7 +62,7 @@ pub(super) async fn cache_required_tests(
 
 /// A finding if the cluster's release is too old to be certified. The release is compared with the newest release that
 /// this binary knows. So an outdated Multibeam may miss a release that is too old, but never rejects a valid one.
-pub fn release_too_old_finding(version: &str, certified: bool) -> Option<Finding> {
+pub(crate) fn release_too_old_finding(version: &str, certified: bool) -> Option<Finding> {
     let qualifying = certifiable_releases(required_test_lists().newest_release());
     let (minor, oldest) = (MinorRelease::parse(version)?, qualifying.first()?);
     (minor < *oldest).then(|| Finding {

@@ -5,8 +5,8 @@ use std::path::Path;
 use multibeam_reader::outcomes::Outcome;
 use multibeam_reader::plugins::{file_tests, result_files};
 use multibeam_reader::{Test, TestRole, sonobuoy_results};
-use multibeam_results::export::sonobuoy::SonobuoyItem;
-use multibeam_results::plugins::{Driver, PluginJson, PodJson, ResultFormat};
+use multibeam_run_format::export::sonobuoy::SonobuoyItem;
+use multibeam_run_format::plugins::{Driver, PluginJson, PodJson, ResultFormat};
 
 use crate::support::error::format_error_chain;
 use crate::support::files::read_limited;

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use multibeam_files::OutputDir;
 use multibeam_reader::plugins::read_plugin_records;
-use multibeam_results::export::ExportMetadata;
-use multibeam_results::export::sonobuoy::{
+use multibeam_run_format::export::ExportMetadata;
+use multibeam_run_format::export::sonobuoy::{
     CLUSTER_HEALTH_PATH, E2E_PLUGIN, Files, SonobuoyItem, Tarball,
 };
-use multibeam_results::layout::{E2E_LOG, JUNIT, REPORT_JSON};
-use multibeam_results::plugins::{LOGS, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson};
-use multibeam_results::{ArchiveInput, ExportError, TargetJson};
+use multibeam_run_format::layout::{E2E_LOG, JUNIT, REPORT_JSON};
+use multibeam_run_format::plugins::{LOGS, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson};
+use multibeam_run_format::{ArchiveInput, ExportError, TargetJson};
 use serde_json::json;
 
 use super::plugins::{plugin_result_items, pod_error_path};

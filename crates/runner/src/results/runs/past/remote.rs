@@ -7,9 +7,9 @@ use multibeam_grid::{ColumnCopier, Results};
 use multibeam_proto::aggregator::v1::{RunRow, RunState, Verdict};
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_reader::{Run, own, recorded};
-use multibeam_results::RunJson;
-use multibeam_results::layout::REPORT_JSON;
-use multibeam_results::triage::Triage;
+use multibeam_run_format::RunJson;
+use multibeam_run_format::layout::REPORT_JSON;
+use multibeam_run_format::triage::Triage;
 use tonic::Code;
 
 use super::super::fetch::{self, FetchError};

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use multibeam_grid::show::html::relative_url;
 use multibeam_grid::{Column, Results};
-use multibeam_results::layout::HTML_REPORT;
+use multibeam_run_format::layout::HTML_REPORT;
 
 use super::grid_support::report_url_for_test;
 use crate::results::page::foreign_report_path;

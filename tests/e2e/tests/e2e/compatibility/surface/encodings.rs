@@ -2,8 +2,8 @@
 //! variant determines its meaning. So structs must never change, and enums may only get new variants at the
 //! end.
 
+use multibeam_durations::History;
 use multibeam_e2e::Surface;
-use multibeam_history::History;
 use multibeam_ledger::Ledger;
 use multibeam_model::command::{Change, Command, Decision, Refusal, Reply, ReportId};
 use multibeam_model::incident::Incident;

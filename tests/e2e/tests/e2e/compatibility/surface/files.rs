@@ -42,6 +42,6 @@ fn text(value: &Value) -> String {
 fn run_files_and_product_files() {
     let mut surface = Surface::default();
     add(&mut surface, "run", &multibeam_runfile::schema());
-    add(&mut surface, "product", &multibeam_bundle::schema());
+    add(&mut surface, "product", &multibeam_submission::schema());
     surface.assert_compatible("files");
 }

@@ -1,0 +1,216 @@
+//! Renders the HTML report of a run.
+
+mod budget;
+mod certificate;
+mod clusters;
+mod failures;
+pub(crate) mod formatting;
+mod losses;
+mod omissions;
+mod plugins;
+mod targets;
+#[cfg(test)]
+mod tests;
+mod times;
+mod triage;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use multibeam_html::{Markup, Page, State, badge, escape_unprintable, html, short_duration};
+use multibeam_model::outcome::Verdict;
+use multibeam_model::status::RunStatus;
+use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
+use multibeam_run_format::Conclusion;
+use multibeam_run_format::plugins::PluginJson;
+use multibeam_run_format::summary::{RunState, Summary, resumed_suffix};
+use multibeam_run_format::triage::Triage;
+use multibeam_text::shorten;
+use multibeam_text::to_sentence;
+
+use crate::causes::{Cause, FailureCategory, group_failures_by_cause};
+use crate::clusters::ClusterBreakdown;
+use crate::input::Run;
+use crate::stored;
+use formatting::{count, format_date_time, join_with_and, render_message};
+
+/// CSS specific to this report.
+const STYLE: &str = include_str!("page/style.css");
+
+/// The maximum number of failures that get links. This bounds the page size, since each link in a chart repeats its
+/// spec's name.
+const MAX_LINKS: usize = 500;
+
+/// With more clusters than this, the headline counts them instead of naming them.
+const MAX_NAMED_CLUSTERS: usize = 6;
+
+/// The link to each failure's details, by spec name.
+type FailureLinks<'a> = BTreeMap<&'a str, String>;
+
+/// Renders the HTML report from test reports alone, without the live status or triage data of a run directory.
+pub fn render_standalone(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
+    let run = &*run.with_corrected_verdicts();
+    let (run_json, status) = (&run.summary, RunStatus::default());
+    let summary = Summary::from_run_json(run_json, RunState::from_run_json(run_json), &status)
+        .with_conclusion(Some(Conclusion::new(run_json, Triage::default())));
+    render_report(run, plugins, &summary, &run.cluster_breakdowns())
+}
+
+/// Renders the HTML report of a run. `plugins` holds each target's plugin results.
+pub fn render_report(
+    run: &Run,
+    plugins: &[Vec<PluginJson>],
+    summary: &Summary<'_>,
+    by_cluster: &[ClusterBreakdown],
+) -> String {
+    let causes = group_failures_by_cause(run);
+    let mut links = FailureLinks::new();
+    for (member, number) in causes.iter().flat_map(|cause| &cause.members).zip(1..=MAX_LINKS) {
+        // A spec with different causes in different targets links to the first.
+        links.entry(member.name).or_insert_with(|| format!("#{}", failure_id(number)));
+    }
+    let (name, losses, empty) = (&display_name(run), losses::section(run, summary), html! {});
+    let (certificate_line, certificate_section, certificate_footnote) =
+        if certificate::is_certification_run(run) {
+            (empty.clone(), certificate::section(run, &links), empty)
+        } else {
+            (certificate::short_answer(run), empty, certificate::short_section(run, &links))
+        };
+    let times = times::section(run, &links);
+    let triage = summary.conclusion.as_ref().map(triage::section).unwrap_or_default();
+    let omissions = omissions::section(run);
+    let other_bytes =
+        [&certificate_section, &triage, &certificate_footnote, &losses, &omissions, &times]
+            .iter()
+            .map(|part| part.0.len())
+            .sum();
+    Page::new(&format!("{name}: {}", run.summary.run))
+        .heading(name)
+        .style(STYLE)
+        .wide()
+        .introduction(html! { (headline(run, summary, plugins)) (certificate_line) (introduction(run, summary)) (clusters::concentrated_failures(by_cluster)) (failures::known_cause_links(summary, &causes)) })
+        .section("certificate", "Can this be certified?", certificate_section)
+        .section("triage", "Flakes and known failures", triage)
+        .section("failures", failures_title(&causes), failures::section(run, summary, &causes, other_bytes))
+        .section("losses", "Problems during the run", losses)
+        .section("skipped", "Skipped specs and unmatched filters", omissions)
+        .section("times", "Timeline", times)
+        .section("targets", "Targets", targets::section(run, summary))
+        .section("clusters", "Clusters", clusters::section(by_cluster))
+        .section("plugins", "Plugins", plugins::section(run, plugins))
+        .section("certificate", "Certification", certificate_footnote)
+        .render()
+}
+
+/// The run's name. An unnamed run is described by its suite.
+fn display_name(run: &Run) -> String {
+    let summary = &run.summary;
+    if !["", "run"].contains(&summary.name.as_str()) {
+        return summary.name.clone();
+    }
+    let suite = run.targets.iter().find_map(|target| target.reported.suite.as_ref());
+    let suite = suite.map(|suite| suite.suite_description.as_str()).filter(|text| !text.is_empty());
+    match (suite, &run.commands) {
+        (Some(suite), Some(_)) => shorten(suite, 100).to_string(),
+        _ => summary.run.clone(),
+    }
+}
+
+/// The HTML id of the failure with this sequence number.
+fn failure_id(number: usize) -> String {
+    format!("failure-{number}")
+}
+
+fn failures_title(causes: &[Cause<'_>]) -> &'static str {
+    if causes.is_empty() {
+        "Flaky tests"
+    } else if causes.iter().all(|cause| cause.kind == FailureCategory::Cancelled) {
+        "Interrupted specs"
+    } else {
+        "Failures"
+    }
+}
+
+/// The verdict, the counts, the clusters, and the time: `446 specs passed · clusters a and b · took 10m25s`.
+fn headline(run: &Run, summary: &Summary<'_>, plugins: &[Vec<PluginJson>]) -> Markup {
+    let (targets, counts) = (&run.summary.targets, summary.counts());
+    let has_only_specs =
+        targets.iter().any(|target| target.suite.is_some()) && plugins.iter().all(Vec::is_empty);
+    let noun = if has_only_specs { "spec" } else { "test" };
+    let mut text = format!("{} passed", count(counts.passed as usize, noun));
+    for (label, number) in counts.labeled() {
+        let label =
+            if label == "not run" && summary.verdict.is_none() { "remaining" } else { label };
+        if number > 0 && label != "passed" {
+            text += &format!(", {number} {label}");
+        }
+    }
+    if targets.len() > 1 {
+        text += &format!(" · {}", count(targets.len(), "target"));
+    }
+    text += &match &used_clusters(run)[..] {
+        [] => String::new(),
+        [only] => format!(" · cluster {only}"),
+        many if many.len() > MAX_NAMED_CLUSTERS => format!(" · {} clusters", many.len()),
+        several => format!(" · clusters {}", join_with_and(several)),
+    };
+    if let Some(took) =
+        summary.verdict.and(summary.elapsed()).filter(|_| !run.summary.started.is_zero())
+    {
+        text += &format!(" · took {}{}", short_duration(took), resumed_suffix(&summary.status));
+    }
+    let counts_look_passed =
+        [counts.failed, counts.interrupted, counts.lost, counts.not_run] == [0; 4];
+    html! {
+        p.headline {
+            (badge(verdict_badge_state(summary.verdict), &summary.outcome_text()))
+            @match summary.verdict_caveat() { "" => " ", caveat => { (caveat) " · " } }
+            (escape_unprintable(&text))
+        }
+        @if counts_look_passed && summary.verdict.is_some_and(|verdict| verdict != Verdict::Passed) {
+            p { "No " (noun) " failed, but the run did not pass. See below for the reason." }
+        }
+    }
+}
+
+/// The clusters on which a suite or a plugin ran. Other tools do not record them.
+fn used_clusters(run: &Run) -> Vec<String> {
+    let mut clusters = BTreeSet::new();
+    for target in &run.summary.targets {
+        clusters.extend(target.sessions.iter().map(|session| session.cluster.clone()));
+        if run.summary.has_only_plugins(target) {
+            clusters.extend(target.clusters.iter().cloned());
+        }
+    }
+    Vec::from_iter(clusters)
+}
+
+fn introduction(run: &Run, summary: &Summary<'_>) -> Markup {
+    let run_json = &run.summary;
+    html! {
+        @if let Some(remark) = summary.state_explanation() { p { (render_message(&to_sentence(&remark))) } }
+        @for (target, results) in run_json.targets.iter().zip(&run.targets).filter(|(target_json, _)| target_json.verdict == Some(Verdict::Passed)) {
+            @if let TargetRunStatus::Incomplete(reason) = results.reported.outcomes.final_status(ReportedRunStatus::Passed) {
+                p { strong { (escape_unprintable(&target.name)) ": " } (escape_unprintable(&reason.to_string())) ", so a gate is inconclusive." }
+            }
+        }
+        @if let Some(by) = &run_json.cancelled_by { p { (escape_unprintable(&stored::describe_cancellation(by))) } }
+        @if let Some(other) = &run_json.rerun_of { p { "Repeats the failures of run " (escape_unprintable(other)) "." } }
+        p.muted {
+            "Run " (escape_unprintable(&run_json.run))
+            @if !run_json.started.is_zero() { ", started " (format_date_time(&run_json.started)) }
+            @for resumed in &run_json.resumed { ", resumed " (format_date_time(resumed)) }
+            @if !run_json.multibeam.is_empty() { ", Multibeam " (escape_unprintable(&run_json.multibeam)) }
+        }
+    }
+}
+
+/// The badge state for a verdict.
+fn verdict_badge_state(verdict: Option<Verdict>) -> State {
+    match verdict {
+        Some(Verdict::Passed) => State::Passed,
+        Some(Verdict::Failed) => State::Failed,
+        Some(Verdict::Incomplete) => State::Interrupted,
+        Some(Verdict::Environment) => State::Lost,
+        None => State::Missing,
+    }
+}

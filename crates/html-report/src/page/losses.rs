@@ -1,0 +1,86 @@
+//! The section of the HTML report on infrastructure problems: lost attempts (spec executions that ended without a
+//! result), specs that were not run, and refused workers.
+
+use multibeam_html::{Column, Markup, State, badge, escape_unprintable, html, table};
+use multibeam_run_format::TargetJson;
+use multibeam_run_format::summary::{Summary, TargetSummary};
+use multibeam_text::to_sentence;
+
+use super::formatting::{count, format_time, render_message};
+use crate::evidence::describe_lost_files;
+use crate::input::Run;
+use crate::stored::merge_problems;
+
+/// How many lost attempts are listed for each target.
+const MAX_LOSSES: usize = 200;
+
+pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
+    let targets = run.summary.targets.iter().zip(&summary.targets);
+    let parts: Vec<Markup> = targets
+        .map(|(target, target_summary)| target_losses(run, target, target_summary))
+        .filter(|part| !part.0.is_empty())
+        .collect();
+    html! {
+        @for problem in merge_problems(&run.summary) { p { (render_message(&to_sentence(problem))) } }
+        @for part in &parts { (part) }
+        @for (target, results) in run.summary.targets.iter().zip(&run.targets) {
+            @if let Some(lost) = &results.evidence.lost_files {
+                p { strong { (escape_unprintable(&target.name)) ": " } (escape_unprintable(&describe_lost_files(lost))) }
+            }
+        }
+    }
+}
+
+fn target_losses(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Markup {
+    // Until a target finishes, specs that have not run are still queued.
+    let not_run = target.verdict.map_or(0, |_| summary.counts.not_run as usize);
+    html! {
+        @if not_run > 0 || summary.cause.is_some() {
+            p {
+                strong { (escape_unprintable(&target.name)) ": " }
+                @if not_run > 0 { (count(not_run, "spec")) " not run. " }
+                @if let Some(cause) = &summary.cause { "Reason: " (render_message(&cause.to_string())) "." }
+            }
+        }
+        @if !target.lost_attempts.is_empty() { (lost_attempts_table(run, target)) }
+        @for refused in target.refused_workers.iter().filter(|refused| !summary.is_caused_by(&refused.reason)) {
+            p {
+                strong { (escape_unprintable(&target.name)) ": " }
+                "worker " (escape_unprintable(&refused.worker)) " on " (escape_unprintable(&refused.cluster)) " was refused: "
+                (render_message(&refused.reason))
+            }
+        }
+    }
+}
+
+fn lost_attempts_table(run: &Run, target: &TargetJson) -> Markup {
+    let loss_count = target.lost_attempts.len();
+    let rows = html! {
+        @for lost in target.lost_attempts.iter().take(MAX_LOSSES) {
+            tr {
+                th scope="row" { @for spec in &lost.specs { (escape_unprintable(spec)) " " } }
+                td {
+                    @if lost.last { (badge(State::Lost, "no retries left")) }
+                    @else { (badge(State::Passed, "retried")) }
+                }
+                td { @if let Some(loss) = run.timeline.lost_attempts.get(&lost.attempt) { (format_time(loss.to.0)) } }
+                td { (escape_unprintable(lost.cluster.as_deref().unwrap_or_default())) " " (escape_unprintable(&lost.process)) }
+                td { (escape_unprintable(&lost.worker)) }
+                td {
+                    (escape_unprintable(lost.cause.get(..lost.cause.floor_char_boundary(600)).unwrap_or_default()))
+                    @if let Some((_, message)) = lost.excused_failure() {
+                        details { summary { "The failure during the outage" } pre { @for line in message.lines() { (escape_unprintable(line)) "\n" } } }
+                    }
+                }
+            }
+        }
+    };
+    let caption = if loss_count > MAX_LOSSES {
+        format!("{}: {loss_count} lost attempts, the first {MAX_LOSSES} of them", target.name)
+    } else {
+        format!("{}: {}", target.name, count(loss_count, "lost attempt"))
+    };
+    let columns =
+        ["Specs", "Outcome", "When (UTC)", "Process", "Worker", "Reason"].map(Column::Text);
+    table(&caption, &columns, &rows)
+}

@@ -1,0 +1,50 @@
+//! The section of the HTML report that lists each target's verdict, counts, labels, suite, and duration.
+
+use multibeam_html::{Column, Markup, badge, escape_unprintable, html, short_duration, table};
+use multibeam_run_format::TargetJson;
+use multibeam_run_format::summary::{Summary, TargetSummary};
+use multibeam_text::capitalize_first;
+
+use super::verdict_badge_state;
+use crate::input::Run;
+
+pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
+    let count_columns = summary.counts().columns();
+    let rows = html! {
+        @for (index, (target_json, target)) in run.summary.targets.iter().zip(&run.targets).enumerate() {
+            tr {
+                th.short scope="row" { (escape_unprintable(&target_json.name)) }
+                td { (badge(verdict_badge_state(summary.status.targets[index].verdict), &summary.target_outcome_text(index))) }
+                @for column in &count_columns { td.number { (summary.targets[index].counts.count_for_column(column)) } }
+                td { (escape_unprintable(&format_labels(target_json))) }
+                td { (escape_unprintable(target.version.as_deref().unwrap_or_default())) }
+                td { (escape_unprintable(&describe_suite(target_json))) }
+                td { (actual_and_estimated_time(&summary.targets[index])) }
+            }
+        }
+    };
+    let titles = Vec::from_iter(count_columns.iter().map(|column| capitalize_first(column)));
+    let columns = (["Target", "Verdict"].map(Column::Text).into_iter())
+        .chain(titles.iter().map(|title| Column::Number(title)))
+        .chain(["Labels", "Kubernetes", "Suite", "Time"].map(Column::Text));
+    table("Results by target", &Vec::from_iter(columns), &rows)
+}
+
+fn format_labels(target: &TargetJson) -> String {
+    let labels = target.labels.iter().map(|(key, value)| format!("{key}={value}"));
+    labels.collect::<Vec<_>>().join(", ")
+}
+
+fn describe_suite(target: &TargetJson) -> String {
+    let Some(suite) = &target.suite else { return String::new() };
+    format!("Ginkgo {}, {}", suite.ginkgo, suite.arguments.join(" "))
+}
+
+fn actual_and_estimated_time(target: &TargetSummary) -> String {
+    match target.estimated_and_actual() {
+        Some((estimated, took)) => {
+            format!("estimated {}, took {}", short_duration(estimated), short_duration(took))
+        }
+        None => target.elapsed.map(short_duration).unwrap_or_default(),
+    }
+}

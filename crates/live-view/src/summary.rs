@@ -1,0 +1,179 @@
+//! The summary that is printed when a run has ended.
+
+use std::collections::BTreeMap;
+
+use multibeam_html::short_duration;
+use multibeam_model::status::RunStatus;
+use multibeam_run_format::summary::Summary;
+use multibeam_runner::certification::CertificationAnswer;
+use multibeam_runner::page::HtmlReport;
+use multibeam_text as text;
+use multibeam_text::{count, fit_to_width, sanitize_line};
+
+use super::failed::{RunFailureDetails, known_cause_lines, push_failures};
+use super::narrator::{resumed_suffix, verdict_role};
+use crate::shorten::shorten_keeping_distinct;
+use crate::style::{Line, Role, Style};
+
+const MAX_NAME_WIDTH: usize = 40;
+
+/// Renders the summary: tables of the targets and clusters, the failures by spec, the warnings, flakes and known
+/// failures, and the path of the results.
+pub fn render_summary(
+    summary: &Summary<'_>,
+    details: &RunFailureDetails,
+    report: &HtmlReport,
+    results_path: Option<&str>,
+    style: Style,
+) -> String {
+    let mut lines = crate::clusters::concentrated_failure_lines(&report.by_cluster);
+    lines.extend(known_cause_lines(details));
+    lines.extend(targets_table(summary));
+    lines.extend(estimate_lines(summary));
+    lines.extend(crate::clusters::table(&report.by_cluster));
+    lines.extend(not_run_cause_lines(summary));
+    lines.extend(crate::omissions::lines(&summary.status, &report.omissions));
+    push_failures(summary, details, &report.by_cluster, &mut lines);
+    lines.extend(warning_lines(summary));
+    lines.extend(conclusion_lines(summary));
+    lines.extend(certification_lines(&report.certification));
+    lines.extend([Line::new(), last_line(summary)]);
+    if let Some(results_path) = results_path {
+        lines.push(Line::styled(Role::Plain, "results in ").with(Role::Bold, results_path));
+    }
+    if !details.page.is_empty() {
+        lines.push(Line::styled(Role::Plain, "HTML report: ").with(Role::Bold, &details.page));
+    }
+    lines.iter().map(|line| line.paint(style) + "\n").collect()
+}
+
+/// Whether each target can be certified, and why.
+fn certification_lines(answers: &[CertificationAnswer]) -> Vec<Line> {
+    let lines = answers.iter().flat_map(|answer| {
+        let role = if answer.is_certifiable() { Role::Good } else { Role::Warn };
+        let head = Line::styled(Role::Plain, &format!("{}: ", answer.target));
+        let details = answer.details().into_iter();
+        let details = details.map(|text| Line::styled(Role::Plain, "  ").with(Role::Plain, &text));
+        std::iter::once(head.with(role, answer.headline())).chain(details)
+    });
+    paragraph(lines.collect())
+}
+
+/// The sections that explain the conclusion (whether the CI job passes), such as flakes and known failures.
+pub(crate) fn conclusion_lines(summary: &Summary<'_>) -> Vec<Line> {
+    let sections = summary.conclusion.iter().flat_map(|conclusion| conclusion.display_sections());
+    sections.flat_map(|section| crate::triage::lines(&section)).collect()
+}
+
+/// Lines for the run's warnings, and for workers that the coordinator refused to use for a target. Each reason for a
+/// refusal is listed once. A reason that [`not_run_cause_lines`] already shows is omitted.
+pub fn warning_lines(summary: &Summary<'_>) -> Vec<Line> {
+    let mut warnings = summary.status.warnings.clone();
+    for (target, target_summary) in summary.status.targets.iter().zip(&summary.targets) {
+        for refused in &target.refused {
+            let has_reason = |warning: &String| warning.ends_with(&refused.reason);
+            if target_summary.is_caused_by(&refused.reason) {
+                warnings.retain(|warning| !has_reason(warning));
+            } else if !warnings.iter().any(has_reason) {
+                warnings.push(refused.text(&target.name));
+            }
+        }
+    }
+    let line = |text: &String| Line::styled(Role::Warn, "warning: ").with(Role::Plain, text.trim());
+    paragraph(warnings.iter().map(line).collect())
+}
+
+/// Prepends a blank line, unless `lines` is empty.
+fn paragraph(lines: Vec<Line>) -> Vec<Line> {
+    (!lines.is_empty()).then(Line::new).into_iter().chain(lines).collect()
+}
+
+/// The title of the column that counts attempts that ended without a result. All other count columns count specs.
+const LOST_ATTEMPTS: &str = "lost attempts";
+
+/// A table with each target's verdict, spec counts, and duration.
+pub(super) fn targets_table(summary: &Summary<'_>) -> Vec<Line> {
+    let targets = &summary.status.targets;
+    let mut count_columns = summary.counts().columns();
+    count_columns
+        .extend(targets.iter().any(|target| target.lost_attempts > 0).then_some(LOST_ATTEMPTS));
+    let names: Vec<String> = targets.iter().map(|target| sanitize_line(&target.name)).collect();
+    let header = ["target", "verdict"].map(text::Column::left).into_iter();
+    let header = header.chain(count_columns.iter().map(|title| text::Column::right(title)));
+    let mut table = text::Table::new(header.chain([text::Column::right("time").min_width(6)]));
+    let mut roles = vec![vec![Role::Dim; count_columns.len() + 3]];
+    for (index, name) in shorten_keeping_distinct(&names, MAX_NAME_WIDTH).into_iter().enumerate() {
+        let (target, target_summary) = (&targets[index], &summary.targets[index]);
+        let outcome =
+            (target.verdict.map_or(Role::Plain, verdict_role), summary.target_outcome_text(index));
+        let mut row = vec![(Role::Plain, name), outcome];
+        for &title in &count_columns {
+            let number = if title == LOST_ATTEMPTS {
+                target.lost_attempts
+            } else {
+                target_summary.counts.count_for_column(title)
+            };
+            let role = match title {
+                _ if number == 0 => Role::Dim,
+                "failed" | "lost" => Role::Bad,
+                "interrupted" | "not run" | LOST_ATTEMPTS => Role::Warn,
+                _ => Role::Plain,
+            };
+            row.push((role, number.to_string()));
+        }
+        row.push((
+            Role::Plain,
+            target_summary.elapsed.map_or_else(|| "–".to_owned(), short_duration),
+        ));
+        table.row(row.iter().map(|(_, cell)| cell));
+        roles.push(row.iter().map(|(role, _)| *role).collect());
+    }
+    let line = |(roles, cells): (Vec<Role>, Vec<String>)| {
+        roles.into_iter().zip(cells).fold(Line::new(), |line, (role, cell)| line.with(role, &cell))
+    };
+    roles.into_iter().zip(table.cells()).map(line).collect()
+}
+
+/// Compares each target's estimated and actual duration.
+fn estimate_lines(summary: &Summary<'_>) -> Vec<Line> {
+    let targets = summary.status.targets.iter().zip(&summary.targets);
+    let lines = targets.filter_map(|(target, target_summary)| {
+        let (estimated, took) = target_summary.estimated_and_actual()?;
+        let name = match summary.targets.len() {
+            1 => String::new(),
+            _ => format!("{}: ", fit_to_width(&sanitize_line(&target.name), MAX_NAME_WIDTH)),
+        };
+        let text =
+            format!("{name}estimated {}, took {}", short_duration(estimated), short_duration(took));
+        Some(Line::styled(Role::Dim, &text))
+    });
+    lines.collect()
+}
+
+/// Why specs were not run.
+pub fn not_run_cause_lines(summary: &Summary<'_>) -> Vec<Line> {
+    let mut by_cause: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for (target, target_summary) in summary.status.targets.iter().zip(&summary.targets) {
+        if let Some(cause) = &target_summary.cause {
+            by_cause.entry(cause.to_string()).or_default().push(&target.name);
+        }
+    }
+    let line = |(cause, targets): (String, Vec<&str>)| {
+        Line::styled(Role::Warn, &format!("not everything ran in {}: ", targets.join(", ")))
+            .with(Role::Plain, &cause)
+    };
+    paragraph(by_cause.into_iter().map(line).collect())
+}
+
+fn last_line(summary: &Summary<'_>) -> Line {
+    let status: &RunStatus = &summary.status;
+    let run = if status.run.is_empty() { "?" } else { &status.run };
+    let took = summary
+        .elapsed()
+        .map(|took| format!(" in {}{}", short_duration(took), resumed_suffix(status)));
+    let targets = count(summary.targets.len(), "target");
+    Line::styled(Role::Plain, &format!("run {run}: "))
+        .with(summary.verdict.map_or(Role::Plain, verdict_role), &summary.outcome_text())
+        .with(Role::Plain, &format!(", {targets}{}", took.unwrap_or_default()))
+        .with(Role::Warn, summary.verdict_caveat())
+}
