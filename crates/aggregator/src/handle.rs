@@ -300,7 +300,7 @@ impl LedgerHandle {
     }
 
     /// A run's record as this member has it; `None` if there is no such run. It may lag behind other members,
-    /// so call [`LedgerHandle::wait_until_current`] first if that matters.
+    /// so call `LedgerHandle::wait_until_current` first if that matters.
     pub fn run_record(&self, run: &RunId) -> Option<Arc<RunRecord>> {
         self.read(|ledger| ledger.run(run).cloned())
     }

@@ -62,8 +62,6 @@ pub struct Evidence {
     pub files: Vec<ListedFile>,
     /// The name under which junit_01.xml was found, and its parsed content.
     pub junit: Option<(String, Result<Junit, JunitError>)>,
-    /// The JUnit files after the first one. Only [`crate::input::read_for_display`] reads them.
-    pub more_junit: Vec<(String, Result<Junit, JunitError>)>,
     /// The name under which e2e.log was found, and its parsed content.
     pub log: Option<(String, Result<Log, LogError>)>,
     /// The name under which PRODUCT.yaml was found, and its parsed content.
@@ -85,7 +83,6 @@ impl Evidence {
             folder: None,
             files: Vec::new(),
             junit: None,
-            more_junit: Vec::new(),
             log: None,
             product: None,
             readme: None,

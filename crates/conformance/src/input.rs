@@ -18,21 +18,15 @@ use std::path::{Path, PathBuf};
 pub use error::{EntryFault, InputError};
 
 use crate::evidence::Evidence;
-use collector::{EvidenceCollector, JunitMode};
+use collector::EvidenceCollector;
 
 /// Reads all paths, and returns the evidence for each results directory, in the order of the paths. Individually named
 /// files that share a directory become one [`Evidence`]. A directory that is reached through several paths is returned
-/// only once.
+/// only once. Special files, such as devices and pipes, are an error.
 ///
 /// # Errors
 /// If a path cannot be read, is of an unknown kind, or has nothing to verify.
 pub fn collect(paths: &[PathBuf]) -> Result<Vec<Evidence>, InputError> {
-    read(paths, JunitMode::Strict)
-}
-
-/// Reads each path as a directory tree, an archive, or a single file. Special files, such as devices and pipes, are an
-/// error.
-fn read(paths: &[PathBuf], mode: JunitMode) -> Result<Vec<Evidence>, InputError> {
     let mut all_evidence = Vec::new();
     let mut seen = BTreeSet::new();
     let mut add_unless_duplicate = |batch: Vec<Evidence>| {
@@ -44,11 +38,11 @@ fn read(paths: &[PathBuf], mode: JunitMode) -> Result<Vec<Evidence>, InputError>
         let io_error = |source| InputError::Io { path: path.display().to_string(), source };
         let metadata = fs::metadata(path).map_err(io_error)?;
         if metadata.is_dir() {
-            add_unless_duplicate(directory::read(path, mode)?);
+            add_unless_duplicate(directory::read(path)?);
         } else if !metadata.is_file() {
             return Err(InputError::Special { path: path.display().to_string() });
         } else if let Some(mut batch) =
-            archive::read(File::open(path).map_err(io_error)?, &path.display().to_string(), mode)?
+            archive::read(File::open(path).map_err(io_error)?, &path.display().to_string())?
         {
             let file = fs::canonicalize(path).map_err(io_error)?;
             for evidence in &mut batch {
@@ -66,7 +60,7 @@ fn read(paths: &[PathBuf], mode: JunitMode) -> Result<Vec<Evidence>, InputError>
     }
     for (_, files) in files_by_parent {
         let display_path = files.first().and_then(|file| file.parent()).unwrap_or(Path::new(""));
-        all_evidence.push(read_single_files(display_path, &files, mode)?);
+        all_evidence.push(read_single_files(display_path, &files)?);
     }
     Ok(all_evidence)
 }
@@ -80,7 +74,7 @@ pub fn read_archive(
     input: impl Read,
     display_path: &str,
 ) -> Result<Option<Vec<Evidence>>, InputError> {
-    archive::read(input, display_path, JunitMode::Strict)
+    archive::read(input, display_path)
 }
 
 /// Calls `visit_file` with the path and content of every file in a tar archive, with the same limits and checks as
@@ -93,7 +87,7 @@ pub fn visit_archive_files(
     display_path: &str,
     visit_file: &mut dyn FnMut(&str, &mut dyn Read),
 ) -> Result<bool, InputError> {
-    let mut limit_checker = EvidenceCollector::new(display_path.to_owned(), JunitMode::AllResults);
+    let mut limit_checker = EvidenceCollector::new(display_path.to_owned());
     archive::visit_entries(input, display_path, &mut |entry| {
         let Some((path, _, content)) = entry else { return limit_checker.count_entry() };
         limit_checker.count_file(path)?;
@@ -103,13 +97,9 @@ pub fn visit_archive_files(
 }
 
 /// Reads files that the user named individually.
-fn read_single_files(
-    parent: &Path,
-    files: &[&PathBuf],
-    mode: JunitMode,
-) -> Result<Evidence, InputError> {
+fn read_single_files(parent: &Path, files: &[&PathBuf]) -> Result<Evidence, InputError> {
     let directory = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
-    let mut collector = EvidenceCollector::new(directory.display().to_string(), mode);
+    let mut collector = EvidenceCollector::new(directory.display().to_string());
     for path in files {
         let display_path = path.display().to_string();
         let io_error = |source| InputError::Io { path: display_path.clone(), source };

@@ -47,8 +47,6 @@ pub enum CaseState {
 pub struct Case {
     /// The `name`, with its entities replaced.
     pub name: String,
-    /// The `classname`, or else the name of its suite. Empty unless read with [`JunitReader::tolerant`].
-    pub class: String,
     /// The line of its tag, from 1.
     pub line: u64,
     /// How it ended.
@@ -107,10 +105,6 @@ pub(crate) struct JunitReader<R> {
     open_elements: Vec<Element>,
     case: Option<Case>,
     case_count: u64,
-    /// Whether a suite may be the root, or be nested in another suite.
-    is_tolerant: bool,
-    /// The name of the most recently opened suite.
-    suite_name: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -126,20 +120,7 @@ impl<R: Read> JunitReader<R> {
     /// A reader that starts at the first byte of a file.
     pub(crate) fn new(input: R) -> Self {
         let xml = XmlParser::new(input);
-        let suite = String::new();
-        Self {
-            xml,
-            open_elements: Vec::new(),
-            case: None,
-            case_count: 0,
-            is_tolerant: false,
-            suite_name: suite,
-        }
-    }
-
-    /// A reader that is more lenient than the CNCF's bot: a suite may also be the root, or be nested in another suite.
-    pub(crate) fn tolerant(input: R) -> Self {
-        Self { is_tolerant: true, ..Self::new(input) }
+        Self { xml, open_elements: Vec::new(), case: None, case_count: 0 }
     }
 
     /// The next item; `None` after the last one.
@@ -202,9 +183,6 @@ impl<R: Read> JunitReader<R> {
         let text = |name| tag.attribute(name).to_owned();
         let (element, item) = match (self.open_elements.last(), tag.name()) {
             (None, "testsuites") => (Element::Root, Some(JunitItem::Root(parse_header(tag)))),
-            (None | Some(Element::Suite), "testsuite") if self.is_tolerant => {
-                (Element::Suite, Some(JunitItem::Suite(parse_header(tag))))
-            }
             (None, name) => return Err(JunitError::Root { line, name: name.to_owned() }),
             (Some(Element::Root), "testsuite") => {
                 validate_numeric_attributes(tag)?;
@@ -218,13 +196,7 @@ impl<R: Read> JunitReader<R> {
             (Some(Element::Suite), "testcase") => {
                 let (name, time) = (text("name"), text("time"));
                 let (state, message) = (CaseState::Passed, String::new());
-                let class = match tag.attribute("classname") {
-                    _ if !self.is_tolerant => "",
-                    "" => self.suite_name.as_str(),
-                    class => class,
-                };
-                let class = class[..class.floor_char_boundary(MAX_MESSAGE_BYTES)].to_owned();
-                self.case = Some(Case { name, class, line, state, time, message, printed: None });
+                self.case = Some(Case { name, line, state, time, message, printed: None });
                 (Element::Case, None)
             }
             (Some(Element::Case), name) => {
@@ -238,9 +210,6 @@ impl<R: Read> JunitReader<R> {
             }
             _ => (Element::Other, None),
         };
-        if element == Element::Suite {
-            self.suite_name = text("name");
-        }
         self.open_elements.push(element);
         Ok(item)
     }

@@ -1,7 +1,5 @@
 //! Parses a YAML file into a tree, and validates the tree against a format.
 
-use std::borrow::Cow;
-
 use crate::bounds::MAX_FILE_BYTES;
 use crate::check;
 use crate::diagnostic::{Code, DiagnosticSink, Diagnostics};
@@ -47,10 +45,8 @@ pub fn parse_best_effort<T>(
         sink.error(Code::TooLarge, Span::at(1, 1), message, None);
         return (None, sink.finish());
     }
-    let bytes = &*to_utf8(bytes);
-    let text = match std::str::from_utf8(bytes) {
-        Ok(text) => text,
-        Err(error) => return (None, invalid_utf8_error(file_name, bytes, error.valid_up_to())),
+    let Some(text) = &multibeam_text::decode(bytes) else {
+        return (None, invalid_utf8_error(file_name, bytes));
     };
     let mut sink = DiagnosticSink::new(file_name, text);
     let read = load_and_check(format, text, &mut sink).map(|root| read(&root, &mut sink));
@@ -62,28 +58,15 @@ pub fn declares_kind(format: &Format, bytes: &[u8]) -> bool {
     if bytes.len() > MAX_FILE_BYTES {
         return false;
     }
-    let bytes = to_utf8(bytes);
-    let text = String::from_utf8_lossy(&bytes);
+    let text = multibeam_text::decode_lossy(bytes);
     // Discard the diagnostics. They are reported later, when the caller parses the file.
     let root = yaml::load(format, &text, &mut DiagnosticSink::new("", &text));
     let kind = root.as_ref().and_then(|root| root.get("kind")).and_then(Node::scalar);
     kind.is_some_and(|kind| kind.eq_ignore_ascii_case(format.kind))
 }
 
-/// Converts UTF-16 with a byte order mark, which some editors save, to UTF-8.
-fn to_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let decode_unit: fn([u8; 2]) -> u16 = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return Cow::Borrowed(bytes),
-    };
-    let (pairs, []) = bytes.as_chunks() else { return Cow::Borrowed(bytes) };
-    let units: Vec<u16> = pairs.iter().copied().map(decode_unit).collect();
-    String::from_utf16(&units).map_or(Cow::Borrowed(bytes), |text| Cow::Owned(text.into_bytes()))
-}
-
-fn invalid_utf8_error(file_name: &str, bytes: &[u8], valid_prefix: usize) -> Diagnostics {
-    let valid_prefix = String::from_utf8_lossy(&bytes[..valid_prefix]);
+fn invalid_utf8_error(file_name: &str, bytes: &[u8]) -> Diagnostics {
+    let valid_prefix = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
     let line = valid_prefix.matches('\n').count() + 1;
     let column = valid_prefix.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
     let lossy = String::from_utf8_lossy(bytes);
@@ -96,8 +79,6 @@ fn invalid_utf8_error(file_name: &str, bytes: &[u8], valid_prefix: usize) -> Dia
 /// Parses the YAML, and validates it against `format`. Returns the tree even if validation finds errors, and `None` if
 /// the text is invalid YAML, empty, or of another format.
 fn load_and_check(format: &Format, text: &str, sink: &mut DiagnosticSink<'_>) -> Option<Node> {
-    // A byte order mark is not part of the text.
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if let Some((line, column)) = position_of(text, '\0') {
         let hint = "this is not a text file".to_owned();
         sink.error(Code::Syntax, Span::at(line, column), "a NUL character", Some(hint));

@@ -191,7 +191,7 @@ impl History {
     }
 
     /// Adds a measurement; false if it changes nothing. Invalid durations (without a text, or longer than
-    /// [`MAX_SPEC_DURATION`]) are skipped.
+    /// `MAX_SPEC_DURATION`) are skipped.
     pub fn add_measurement(&mut self, measurement: &Measurement) -> bool {
         let id = self.source_id(measurement);
         let same_labels = self.sources_with_same_labels(id);

@@ -1,11 +1,8 @@
 //! I/O helpers: size-limited reads, atomic file replacement, the rule for what may be replaced, tar and gzip readers,
 //! and standard output and error that a slow reader cannot block.
-//!
-//! This crate is only for the other crates of Multibeam, and may change in any release.
-
-#![doc(hidden)]
 
 mod archive;
+mod archive_format;
 mod blocking;
 mod gzip;
 pub mod output;
@@ -15,6 +12,7 @@ mod read;
 mod write;
 
 pub use archive::{Entry, HeaderTooLarge, walk_tar, walk_tar_seeking};
+pub use archive_format::ArchiveFormat;
 pub use blocking::{BROKEN_PIPE_EXIT_STATUS, BlockingWriter};
 pub use gzip::{Gzip, skip_padding};
 pub use output_dir::{OutputDir, OutputError};

@@ -1,7 +1,7 @@
 //! Test history across runs: which tests fail consistently, which are flaky, and what changed in the latest runs.
 //!
 //! [`load()`] collects the runs that the reader crate finds into [`Results`]. [`Grid::new`] builds a table of tests ×
-//! runs for each target, and classifies every test by the [`TrendThresholds`]. [`Digest::from_grid`] summarizes what
+//! runs for each target, and classifies every test by the [`TrendThresholds`]. `Digest::from_grid` summarizes what
 //! has changed. [`show`] renders grids and digests. [`stored`] saves parsed results for reuse.
 //!
 //! Only [`load()`] accesses files, and nothing reads a clock: the current time is an argument. The same results give the

@@ -3,8 +3,7 @@
 use std::cell::Cell;
 use std::io::{self, BufRead as _, BufReader, Read};
 
-use flate2::bufread::MultiGzDecoder;
-use multibeam_files::{ByteCountingReader, Entry};
+use multibeam_files::{ArchiveFormat, ByteCountingReader, Entry, Gzip};
 
 use crate::limits::{
     MAX_COMPRESSION_RATIO, MAX_ENTRIES, MAX_PATH_BYTES, MAX_TOTAL_NAME_BYTES, RATIO_EXEMPT_BYTES,
@@ -45,11 +44,11 @@ pub(crate) fn limit_exceeded(expected: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::FileTooLarge, format!("expected {expected}, got more"))
 }
 
-/// Detects compression from magic bytes. File names and media types are not always right.
+/// The compression of a layer or an archive that begins with `start`.
 pub(crate) fn detect_compression(start: &[u8]) -> Option<Compression> {
-    match start {
-        [0x1f, 0x8b, ..] => Some(Compression::Gzip),
-        [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Compression::Zstd),
+    match ArchiveFormat::from_head(start)? {
+        ArchiveFormat::Gzip => Some(Compression::Gzip),
+        ArchiveFormat::Zstd => Some(Compression::Zstd),
         _ => None,
     }
 }
@@ -79,7 +78,7 @@ impl UnpackBudget {
         let packed = &Cell::new(0);
         let mut file = BufReader::with_capacity(1 << 16, ByteCountingReader(file, packed));
         let content: Box<dyn Read> = match detect_compression(file.fill_buf()?) {
-            Some(Compression::Gzip) => Box::new(MultiGzDecoder::new(file)),
+            Some(Compression::Gzip) => Box::new(Gzip::new(file)),
             Some(Compression::Zstd) => Box::new(zstd::Decoder::with_buffer(file)?),
             None => Box::new(file),
         };

@@ -1,8 +1,8 @@
 //! Attachments: the evidence, timeline, suite files, and cluster identities that the ledger stores alongside a run's
 //! results. No verdict depends on them, so each run has a fixed storage quota for them.
 //!
-//! An attachment is a separate kind of Raft log entry, because a new variant of [`Command`](crate::command::Command)
-//! would break the public API.
+//! An attachment is a separate kind of Raft log entry, and not a variant of [`Command`](crate::command::Command).
+//! Stored ledgers fix that form.
 
 use serde::{Deserialize, Serialize};
 

@@ -369,8 +369,8 @@ impl RunResults {
         if tests.is_empty() && has_files { Err(report_error) } else { Ok((tests, content.roster)) }
     }
 
-    /// Reads the newest earlier runs in `results` that share a target with this run, up to [`MAX_EARLIER_RUNS`] and
-    /// [`MAX_EARLIER_REPORT_BYTES`]. Reruns are excluded.
+    /// Reads the newest earlier runs in `results` that share a target with this run, up to `MAX_EARLIER_RUNS` and
+    /// `MAX_EARLIER_REPORT_BYTES`. Reruns are excluded.
     pub fn read_earlier_runs(&self, results: &Path) -> Vec<Run> {
         let is_shared = |target: &&TargetJson| {
             self.summary.targets.iter().any(|current| current.name == target.name)

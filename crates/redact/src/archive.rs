@@ -1,10 +1,10 @@
 //! Searches archives and other binary files for secrets.
 
 use std::cell::Cell;
-use std::io::{self, Cursor, Read, Seek};
+use std::io::{self, BufReader, Cursor, Read, Seek};
 
-use flate2::read::{MultiGzDecoder, ZlibDecoder};
-use multibeam_files::{read_at_most, read_head};
+use flate2::read::ZlibDecoder;
+use multibeam_files::{ArchiveFormat, Gzip, read_at_most, read_head};
 use multibeam_model::secrets::RedactionContext;
 use zip::ZipArchive;
 
@@ -22,46 +22,6 @@ const MAX_ZIP_BYTES: u64 = 256 << 20;
 /// How many bytes to read from the start of a file: enough to detect the format, and to include the file name in a gzip
 /// header.
 const HEAD_BYTES: u64 = 512;
-
-/// A compression or archive format, which must be unpacked to search its content and file names.
-pub(crate) enum ArchiveFormat {
-    Gzip,
-    Zlib,
-    Zstd,
-    Tar,
-    Zip,
-    /// A format that cannot be unpacked here, with its name.
-    Other(&'static str),
-}
-
-impl ArchiveFormat {
-    pub(crate) fn from_head(head: &[u8]) -> Option<Self> {
-        Some(match head {
-            _ if matches!(head.get(257..263), Some(b"ustar\0" | b"ustar "))
-                && head[..257].contains(&0) =>
-            {
-                Self::Tar
-            }
-            [0x1f, 0x8b, ..] => Self::Gzip,
-            [0x78, 0x01 | 0x9c | 0xda, ..] => Self::Zlib,
-            // `x^` can also begin a text.
-            [0x78, 0x5e, rest @ ..] if !rest.iter().take(16).all(u8::is_ascii) => Self::Zlib,
-            // The second form is a skippable frame, with which `pzstd` begins a file.
-            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Self::Zstd,
-            [b'P', b'K', 3, 4, ..] | [b'P', b'K', 7, 8, ..] => Self::Zip,
-            [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Self::Other("xz"),
-            [b'B', b'Z', b'h', _, b'1', b'A', b'Y', ..] => Self::Other("bzip2"),
-            [b'7', b'z', 0xbc, 0xaf, ..] => Self::Other("7z"),
-            [0x04, 0x22, 0x4d, 0x18, ..] | [0x02, 0x21, 0x4c, 0x18, ..] => Self::Other("lz4"),
-            [0x1f, 0x9d, ..] => Self::Other("compress"),
-            [0x5d, 0, 0, ..] => Self::Other("lzma"),
-            [b'L', b'Z', b'I', b'P', 1, ..] => Self::Other("lzip"),
-            [0xff, 6, 0, 0, b's' | b'S', ..] => Self::Other("snappy"),
-            [b'R', b'a', b'r', b'!', 0x1a, ..] => Self::Other("rar"),
-            _ => return None,
-        })
-    }
-}
 
 /// Reads from a decompressor, within a shared size limit.
 struct LimitedOutput<'a, R> {
@@ -113,9 +73,8 @@ impl SecretCleaner<'_> {
             self.search(&mut LimitedOutput { inner: from, remaining }, depth + 1, remaining)
         };
         match archive_format {
-            ArchiveFormat::Gzip => {
-                Ok(has_secret_in_names(&head) || search_unpacked(&mut MultiGzDecoder::new(file))?)
-            }
+            ArchiveFormat::Gzip => Ok(has_secret_in_names(&head)
+                || search_unpacked(&mut Gzip::new(BufReader::new(file)))?),
             ArchiveFormat::Zlib => search_unpacked(&mut ZlibDecoder::new(file)),
             ArchiveFormat::Zstd => search_unpacked(&mut zstd::Decoder::new(file)?),
             ArchiveFormat::Tar => {

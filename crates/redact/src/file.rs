@@ -6,8 +6,8 @@ use std::io::{self, Read, Seek, Write};
 use multibeam_files::read_head;
 use multibeam_model::secrets::RedactionContext;
 
-use crate::archive::ArchiveFormat;
 use crate::{RedactionError, SecretCleaner, json, xml, yaml};
+use multibeam_files::ArchiveFormat;
 
 /// The size limit for parsing a file. A larger one is redacted as a stream.
 const MAX_PARSED_BYTES: u64 = 64 << 20;

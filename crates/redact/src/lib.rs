@@ -3,10 +3,6 @@
 //!
 //! JSON, YAML, and XML still parse afterwards. Archives and other binary files are never modified: they are copied
 //! whole, or [omitted](RedactionError). This crate opens no file.
-//!
-//! This crate is internal to Multibeam, and its API may change in any release.
-
-#![doc(hidden)]
 
 mod archive;
 mod document;

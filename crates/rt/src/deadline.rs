@@ -26,7 +26,7 @@ pub struct Deadlines {
 wrapping_layer!(Deadlines, WithDeadlines);
 
 impl Deadlines {
-    /// [`limits::CALL_DEADLINE`] for every method.
+    /// `limits::CALL_DEADLINE` for every method.
     pub fn new() -> Self {
         Self::default()
     }
@@ -39,7 +39,7 @@ impl Deadlines {
     }
 
     /// Removes the deadline of one method, for a stream that lasts as long as its connection. Pings
-    /// ([`limits::KEEP_ALIVE_INTERVAL`]) detect a broken connection.
+    /// (`limits::KEEP_ALIVE_INTERVAL`) detect a broken connection.
     #[must_use]
     pub fn without_deadline(mut self, path: &'static str) -> Self {
         Arc::make_mut(&mut self.table).insert(path, None);

@@ -156,23 +156,12 @@ pub(crate) fn percent_encode_name(text: &str) -> String {
 }
 
 fn percent_decode(text: &str) -> Option<String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, after @ ..] = rest {
-        rest = after;
-        if *first == b'%' {
-            let (hex, after) = rest.split_at_checked(2)?;
-            let hex = str::from_utf8(hex).ok()?;
-            if !hex.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-                return None;
-            }
-            bytes.push(u8::from_str_radix(hex, 16).ok()?);
-            rest = after;
-        } else {
-            bytes.push(*first);
-        }
-    }
-    String::from_utf8(bytes).ok()
+    let name = percent_encoding::percent_decode_str(text).decode_utf8().ok()?;
+    // The decoder keeps a `%` that begins no escape.
+    let is_escape = |rest: &str| {
+        rest.get(..2).is_some_and(|hex| hex.bytes().all(|digit| digit.is_ascii_hexdigit()))
+    };
+    text.split('%').skip(1).all(is_escape).then(|| name.into_owned())
 }
 
 #[cfg(test)]

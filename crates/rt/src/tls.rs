@@ -124,7 +124,7 @@ pub enum TlsError {
     TooLarge {
         /// The file.
         path: PathBuf,
-        /// [`crate::limits::CERTIFICATE_BYTES`].
+        /// `crate::limits::CERTIFICATE_BYTES`.
         limit: u64,
     },
     /// The new certificate names another holder. A running service cannot change its identity.

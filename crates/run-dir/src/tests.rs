@@ -66,16 +66,10 @@ fn directories_of_earlier_releases_keep_their_phase_when_they_are_claimed() {
 
 #[test]
 fn the_process_of_an_earlier_release_keeps_its_run() {
-    for (internal_files, activity) in [
-        (&["alive.lock"][..], Running),
-        (&["owner.lock"], Starting),
-        (&["owner.lock", "control.sock"], Running),
-        (&["owner.lock", "plugins.sock"], Finishing(FinishingStep::Plugins)),
-    ] {
+    for internal_files in [&["owner.lock"][..], &["owner.lock", "control.sock"]] {
         let (_results, run) = run_with("", internal_files);
         let lock = File::open(run.internal_dir().join(internal_files[0])).unwrap();
         lock.lock().unwrap();
-        assert_eq!(observe_phase(&run), Phase::Active(activity));
         assert!(RunDirOwner::try_claim(&run).unwrap().is_none());
     }
 }

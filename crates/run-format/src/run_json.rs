@@ -26,7 +26,7 @@ pub(crate) const RUN_JSON_FORMAT: u32 = 1;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunJson {
-    /// [`RUN_JSON_FORMAT`].
+    /// `RUN_JSON_FORMAT`.
     pub format: u32,
     /// The version of Multibeam that made the results; empty if it is not known.
     #[serde(default)]

@@ -27,6 +27,7 @@ pub mod junit;
 pub mod markdown;
 mod mask;
 pub mod release;
+mod retry_after;
 mod safe;
 mod sentence;
 pub mod shell;
@@ -38,6 +39,7 @@ mod words;
 
 pub use causes::format_error_chain;
 pub use decode::{decode, decode_lossy};
+pub use retry_after::parse_retry_after;
 pub use safe::{
     escape_unprintable, escaped, is_unsafe, sanitize_line, sanitize_lines, without_colours,
 };

@@ -163,7 +163,11 @@ pub enum AggregatorCommand {
     #[command(allow_missing_positional = true)]
     Backup {
         /// Directory of an aggregator that is not running.
-        #[arg(value_name = "DIR", required_unless_present = "aggregator")]
+        #[arg(
+            value_name = "DIR",
+            required_unless_present = "aggregator",
+            conflicts_with = "aggregator"
+        )]
         dir: Option<PathBuf>,
         /// File to write. It must not exist yet.
         #[arg(value_name = "FILE")]
@@ -179,20 +183,25 @@ pub enum AggregatorCommand {
     ///
     /// Restore a backup only to start the whole group again from it. A backup lacks everything that the
     /// member has acknowledged since it was made. To replace a single member, remove it and add a new one.
+    #[command(mut_arg("aggregator", |urls| urls.conflicts_with_all(["node", "alone"])))]
     Restore {
         /// With --from: the directory to restore to, which must be empty or missing. With --alone: the
         /// directory of the survivor.
-        #[arg(value_name = "DIR", required_unless_present = "aggregator")]
+        #[arg(
+            value_name = "DIR",
+            required_unless_present = "aggregator",
+            conflicts_with = "aggregator"
+        )]
         dir: Option<PathBuf>,
         /// Backup to restore.
         #[arg(long, value_name = "FILE", required_unless_present = "alone")]
         from: Option<PathBuf>,
         /// Number of the member to restore, if it is not the one that the backup is from.
-        #[arg(long, value_name = "N", requires = "from", conflicts_with = "aggregator")]
+        #[arg(long, value_name = "N", requires = "from")]
         node: Option<u64>,
         /// If the majority is lost permanently: make the survivor a new group with this name, and say what may
         /// be missing. The other members must never come back.
-        #[arg(long, value_name = "GROUP", conflicts_with_all = ["from", "aggregator"])]
+        #[arg(long, value_name = "GROUP", conflicts_with = "from")]
         alone: Option<String>,
         /// URL of the survivor. Only needed if it is not stored in its directory.
         #[arg(long, value_name = "URL", requires = "alone")]
@@ -223,7 +232,7 @@ pub struct GroupLocation {
 #[derive(Args, Debug)]
 pub struct RunningGroup {
     /// URL of a member, or a site directory. Can be repeated: the URLs are tried in turn.
-    #[arg(long, visible_alias = "endpoint", value_name = "URL", conflicts_with = "dir")]
+    #[arg(long, visible_alias = "endpoint", value_name = "URL")]
     pub aggregator: Vec<String>,
     /// TLS settings.
     #[command(flatten)]

@@ -6,10 +6,12 @@ use std::cell::Cell;
 use std::io::{self, BufReader, Read};
 use std::path::{Component, Path};
 
-use multibeam_files::{ByteCountingReader, Entry, Gzip, read_head, skip_padding, walk_tar};
+use multibeam_files::{
+    ArchiveFormat, ByteCountingReader, Entry, Gzip, read_head, skip_padding, walk_tar,
+};
 use tar::EntryType;
 
-use super::collector::{EvidenceCollector, JunitMode};
+use super::collector::EvidenceCollector;
 use super::{EntryFault, InputError};
 use crate::evidence::{Evidence, FileKind};
 use crate::limits::MAX_ENTRY_HEADER_BYTES;
@@ -24,26 +26,6 @@ const ZSTD_WINDOW_LOG_MAX: u32 = 25;
 /// How many bytes are needed to recognise an archive: a block of a tar file.
 const DETECTION_BYTES: u64 = 512;
 
-/// How an archive is compressed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Compression {
-    None,
-    Gzip,
-    Zstd,
-}
-
-impl Compression {
-    /// The compression according to the first bytes; `None` if it is not an archive.
-    fn from_head(head: &[u8]) -> Option<Self> {
-        match head {
-            [0x1f, 0x8b, ..] => Some(Self::Gzip),
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Self::Zstd),
-            _ if head.get(257..262) == Some(b"ustar") => Some(Self::None),
-            _ => None,
-        }
-    }
-}
-
 /// Called for each entry with the path, size, and content of a file, or with `None` for a directory.
 pub(super) type Visitor<'a> =
     &'a mut dyn FnMut(Option<(&str, u64, &mut dyn Read)>) -> Result<(), InputError>;
@@ -52,9 +34,8 @@ pub(super) type Visitor<'a> =
 pub(super) fn read(
     input: impl Read,
     display_path: &str,
-    mode: JunitMode,
 ) -> Result<Option<Vec<Evidence>>, InputError> {
-    let mut collector = EvidenceCollector::new(display_path.to_owned(), mode);
+    let mut collector = EvidenceCollector::new(display_path.to_owned());
     let is_archive = visit_entries(input, display_path, &mut |entry| match entry {
         Some((path, size, content)) => {
             collector.add_entry(path, FileKind::File, size, || Ok(content))
@@ -72,12 +53,12 @@ pub(super) fn visit_entries(
 ) -> Result<bool, InputError> {
     let io_error = |source| InputError::Io { path: display_path.to_owned(), source };
     let head = read_head(&mut input, DETECTION_BYTES).map_err(io_error)?;
-    let Some(compression) = Compression::from_head(&head) else { return Ok(false) };
+    let format = ArchiveFormat::from_head(&head);
     let compressed_bytes = &Cell::new(0);
     let compressed = ByteCountingReader(io::Cursor::new(head).chain(input), compressed_bytes);
-    match compression {
+    match format {
         // For a plain archive, only the guard's size limit matters: the compression ratio is always 1.
-        Compression::None => {
+        Some(ArchiveFormat::Tar) => {
             // A plain archive has no checksum. Truncation between two files shows only as a missing end marker, in
             // which case `walk` returns 0.
             if walk(DecompressionGuard::new(compressed, compressed_bytes), display_path, visitor)?
@@ -86,20 +67,21 @@ pub(super) fn visit_entries(
                 return Err(archive_error(io::Error::other("it is cut off"), display_path));
             }
         }
-        Compression::Gzip => {
+        Some(ArchiveFormat::Gzip) => {
             walk(
                 DecompressionGuard::new(Gzip::new(BufReader::new(compressed)), compressed_bytes),
                 display_path,
                 visitor,
             )?;
         }
-        Compression::Zstd => {
+        Some(ArchiveFormat::Zstd) => {
             let corrupt_error =
                 |source| InputError::Archive { path: display_path.to_owned(), source };
             let mut decoder = zstd::Decoder::new(compressed).map_err(corrupt_error)?;
             decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(corrupt_error)?;
             walk(DecompressionGuard::new(decoder, compressed_bytes), display_path, visitor)?;
         }
+        _ => return Ok(false),
     }
     Ok(true)
 }

@@ -26,20 +26,10 @@ enum FileRole {
     RequiredTests,
 }
 
-/// Which JUnit files are read, and how.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum JunitMode {
-    /// One JUnit file per directory, parsed as strictly as by the CNCF's bot.
-    Strict,
-    /// All JUnit files, parsed as leniently as by Prow, Kubernetes' CI system.
-    AllResults,
-}
-
 /// Accumulates the evidence of each directory.
 pub(super) struct EvidenceCollector {
     /// The directory or archive that the user named.
     root: String,
-    mode: JunitMode,
     directories: BTreeMap<String, Evidence>,
     entry_count: usize,
     /// Bytes of all paths so far.
@@ -83,8 +73,8 @@ impl FileRole {
 }
 
 impl EvidenceCollector {
-    pub(super) fn new(root: String, mode: JunitMode) -> Self {
-        Self { root, mode, directories: BTreeMap::new(), entry_count: 0, path_bytes: 0 }
+    pub(super) fn new(root: String) -> Self {
+        Self { root, directories: BTreeMap::new(), entry_count: 0, path_bytes: 0 }
     }
 
     /// Adds anything but a directory; `path` is relative to the root, with slashes. `open` is called only for
@@ -98,10 +88,7 @@ impl EvidenceCollector {
     ) -> Result<(), InputError> {
         self.count_file(path)?;
         let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let mode = self.mode;
-        let bazel_role =
-            (mode == JunitMode::AllResults && name == "test.xml").then_some(FileRole::Junit);
-        let role = FileRole::from_name(name).or(bazel_role).filter(|_| kind == FileKind::File);
+        let role = FileRole::from_name(name).filter(|_| kind == FileKind::File);
         let evidence = self.evidence_for(directory);
         evidence.files.push(ListedFile { name: name.to_owned(), kind, size });
         let Some(role) = role else { return Ok(()) };
@@ -112,14 +99,13 @@ impl EvidenceCollector {
             Some(existing) if existing == name => {
                 return Err(InputError::Again { path: display_path });
             }
-            Some(_) if role == FileRole::Junit && mode == JunitMode::AllResults => {}
             // Several files can have the same role: the JUnit files of a sharded run, or names that differ only by
             // case. Keep the first file, unless this one has the exact name that submissions use.
             Some(_) if name != role.standard_name() => return Ok(()),
             _ => {}
         }
         let input = open().map_err(|source| InputError::Io { path: display_path, source })?;
-        parse_into(evidence, role, name, input, mode)
+        parse_into(evidence, role, name, input)
     }
 
     /// Counts a file and the bytes of its path. Fails if either total exceeds its limit.
@@ -154,7 +140,6 @@ impl EvidenceCollector {
         size: u64,
         input: impl Read,
     ) -> Result<(), InputError> {
-        let mode = self.mode;
         let evidence = self.evidence_for("");
         let path = evidence.path(name);
         let Some(role) = FileRole::from_single_file(name) else {
@@ -164,7 +149,7 @@ impl EvidenceCollector {
             return Err(InputError::Twice { path, what: role.standard_name() });
         }
         evidence.files.push(ListedFile { name: name.to_owned(), kind: FileKind::File, size });
-        parse_into(evidence, role, name, input, mode)
+        parse_into(evidence, role, name, input)
     }
 
     fn evidence_for(&mut self, directory: &str) -> &mut Evidence {
@@ -281,17 +266,11 @@ fn parse_into(
     role: FileRole,
     name: &str,
     input: impl Read,
-    mode: JunitMode,
 ) -> Result<(), InputError> {
     let path = evidence.path(name);
     let io_error = |source| InputError::Io { path: path.clone(), source };
     let name = name.to_owned();
     match role {
-        FileRole::Junit if mode == JunitMode::AllResults => match Junit::read_tolerantly(input) {
-            Err(JunitError::Read(source)) => return Err(io_error(source)),
-            parsed if evidence.junit.is_some() => evidence.more_junit.push((name, parsed)),
-            parsed => evidence.junit = Some((name, parsed)),
-        },
         FileRole::Junit => match Junit::read(input) {
             Err(JunitError::Read(source)) => return Err(io_error(source)),
             parsed => evidence.junit = Some((name, parsed)),

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 
 use super::InputError;
-use super::collector::{EvidenceCollector, JunitMode};
+use super::collector::EvidenceCollector;
 use crate::evidence::{Evidence, FileKind};
 use crate::limits::MAX_TREE_DEPTH;
 
@@ -12,12 +12,12 @@ use crate::limits::MAX_TREE_DEPTH;
 const SKIPPED_DIRS: [&str; 1] = [".git"];
 
 /// Reads a directory tree. Links are listed, but never followed.
-pub(super) fn read(root: &Path, mode: JunitMode) -> Result<Vec<Evidence>, InputError> {
+pub(super) fn read(root: &Path) -> Result<Vec<Evidence>, InputError> {
     let display_path = root.display().to_string();
     let display_path =
         display_path.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(&display_path);
     let absolute = fs::canonicalize(root).map_err(|source| io_error(root, source))?;
-    let mut collector = EvidenceCollector::new(display_path.to_owned(), mode);
+    let mut collector = EvidenceCollector::new(display_path.to_owned());
     walk(root, "", 0, &mut collector)?;
     collector.finish(&absolute)
 }

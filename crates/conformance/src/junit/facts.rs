@@ -49,15 +49,7 @@ impl Junit {
     /// # Errors
     /// If the CNCF's bot could not parse the file.
     pub fn read(input: impl Read) -> Result<Self, JunitError> {
-        Self::from_reader(JunitReader::new(input))
-    }
-
-    /// Reads a file under more lenient rules than the CNCF's bot, and keeps all of its cases.
-    pub(crate) fn read_tolerantly(input: impl Read) -> Result<Self, JunitError> {
-        Self::from_reader(JunitReader::tolerant(input))
-    }
-
-    fn from_reader(mut reader: JunitReader<impl Read>) -> Result<Self, JunitError> {
+        let mut reader = JunitReader::new(input);
         let mut junit = Self::default();
         let mut kept_bytes = 0;
         while let Some(item) = reader.next_item()? {
@@ -83,8 +75,8 @@ impl Junit {
                     if let Some(suite) = junit.suites.last_mut() {
                         suite.count(&case);
                     }
-                    if reader.is_tolerant || case.state.ran() || case.is_conformance() {
-                        kept_bytes += case.name.len() + case.class.len() + case.message.len();
+                    if case.state.ran() || case.is_conformance() {
+                        kept_bytes += case.name.len() + case.message.len();
                         check_byte_limit(kept_bytes, case.line)?;
                         junit.cases.push(case);
                     }

@@ -63,7 +63,6 @@ fn names_escaped_twice_are_read_as_the_bot_reads_them() {
         let case = Case {
             printed: None,
             name: name.into(),
-            class: String::new(),
             line: 1,
             state: CaseState::Passed,
             time: String::new(),
@@ -154,22 +153,4 @@ fn an_io_error_is_not_reported_as_a_parse_error() {
     let error = Junit::read("<testsuites>".as_bytes().chain(FailingReader)).unwrap_err();
     assert!(matches!(error, JunitError::Read(_)), "{error:?}");
     assert_eq!(error.line(), None);
-}
-
-#[test]
-fn the_tolerant_reader_accepts_root_and_nested_suites() {
-    let cases = |text: &str| {
-        let mut reader = JunitReader::tolerant(text.as_bytes());
-        let items = std::iter::from_fn(|| reader.next_item().unwrap());
-        let names = items.filter_map(|item| match item {
-            JunitItem::Case(case) => Some(case.name),
-            _ => None,
-        });
-        names.collect::<Vec<_>>()
-    };
-    let inner = r#"<testsuite><testcase name="b"/></testsuite><testcase name="c"/>"#;
-    let suite = format!(r#"<testsuite><testcase name="a"/>{inner}</testsuite>"#);
-    assert_eq!(cases(&suite), ["a", "b", "c"]);
-    assert_eq!(cases(&format!("<testsuites>{suite}</testsuites>")), ["a", "b", "c"]);
-    assert!(matches!(read(&suite), Err(JunitError::Root { .. })));
 }

@@ -3,7 +3,7 @@
 use std::io::{self, BufReader, Read};
 
 use encoding_rs_io::DecodeReaderBytes;
-use multibeam_files::{Gzip, read_head};
+use multibeam_files::{ArchiveFormat, Gzip, read_head};
 
 /// How many leading bytes are used to detect a log's format.
 pub(super) const HEAD_BYTES: usize = 64 << 10;
@@ -13,34 +13,23 @@ pub(crate) type BoxedReader = Box<dyn Read + Send>;
 
 /// Decompresses a log and decodes it to UTF-8. Returns its first bytes, and a reader of the whole log.
 pub(super) fn open_decoded(input: BoxedReader) -> io::Result<(Vec<u8>, BoxedReader)> {
-    let (start, input) = peek_head(decompress(input)?)?;
-    match start[..] {
-        // Windows tools write these byte order marks.
-        [0xef, 0xbb, 0xbf, ..] | [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
-            peek_head(Box::new(DecodeReaderBytes::new(input)))
-        }
-        _ => Ok((start, input)),
-    }
+    peek_head(Box::new(DecodeReaderBytes::new(decompress(input)?)))
 }
 
 /// Decompresses a log if it is compressed.
 pub(super) fn decompress(mut input: BoxedReader) -> io::Result<BoxedReader> {
-    let magic = read_head(&mut input, 4)?;
-    let kind = <[u8; 4]>::try_from(magic.as_slice()).unwrap_or_default();
+    let magic = read_head(&mut input, 18)?;
+    let format = ArchiveFormat::from_head(&magic);
     let stream = BufReader::with_capacity(HEAD_BYTES, io::Cursor::new(magic).chain(input));
     let unsupported = |name: &str| {
         let message = format!("expected gzip or zstd, found {name} (hint: unpack it first)");
         Err(io::Error::new(io::ErrorKind::InvalidData, message))
     };
-    match kind {
-        [0x1f, 0x8b, ..] => Ok(Box::new(Gzip::new(stream))),
-        // The second pattern is a skippable frame, which pzstd writes first.
-        [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18] => {
-            Ok(Box::new(zstd::Decoder::with_buffer(stream)?))
-        }
-        [0xfd, b'7', b'z', b'X'] => unsupported("xz"),
-        [b'B', b'Z', b'h', _] => unsupported("bzip2"),
-        [b'P', b'K', 3, 4] => unsupported("zip"),
+    match format {
+        Some(ArchiveFormat::Gzip) => Ok(Box::new(Gzip::new(stream))),
+        Some(ArchiveFormat::Zstd) => Ok(Box::new(zstd::Decoder::with_buffer(stream)?)),
+        Some(ArchiveFormat::Zip) => unsupported("zip"),
+        Some(ArchiveFormat::Other(name)) => unsupported(name),
         _ => Ok(Box::new(stream)),
     }
 }

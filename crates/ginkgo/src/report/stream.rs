@@ -13,9 +13,6 @@ use serde_json::{Map, Value};
 
 use super::{ReportError, SuiteHeader};
 
-/// The byte order mark, which some editors put in front of text in UTF-8.
-const UTF8_BOM: &[u8] = &[0xef, 0xbb, 0xbf];
-
 /// Reads the file that `--ginkgo.json-report` writes, and calls `on_spec` with every spec report as a `T`, in file
 /// order. Fields that `T` lacks are skipped in the stream, however long they are; for a
 /// [`SpecSummary`](super::SpecSummary), that includes the captured output. Returns the suite headers, also in file
@@ -25,18 +22,11 @@ const UTF8_BOM: &[u8] = &[0xef, 0xbb, 0xbf];
 /// If the input cannot be read, or is not a list of suite reports. `on_spec` has been called for every spec before the
 /// error.
 pub fn read_reports<T: DeserializeOwned>(
-    mut json: impl Read,
+    json: impl Read,
     mut on_spec: impl FnMut(T),
 ) -> Result<Vec<SuiteHeader>, ReportError> {
-    let head = multibeam_files::read_head(&mut json, UTF8_BOM.len() as u64)
-        .map_err(|error| ReportError::Stream(serde_json::Error::custom(error)))?;
-    if head.starts_with(&[0xff, 0xfe]) || head.starts_with(&[0xfe, 0xff]) {
-        let message = "it is UTF-16 (hint: save it as UTF-8)";
-        return Err(ReportError::Stream(serde_json::Error::custom(message)));
-    }
-    let head = head.strip_prefix(UTF8_BOM).unwrap_or(&head);
-    let mut stream =
-        serde_json::Deserializer::from_reader(std::io::BufReader::new(head.chain(json)));
+    let json = std::io::BufReader::new(encoding_rs_io::DecodeReaderBytes::new(json));
+    let mut stream = serde_json::Deserializer::from_reader(json);
     let reports = SuiteListVisitor { on_spec: &mut on_spec, spec_type: PhantomData };
     let headers = reports.deserialize(&mut stream).map_err(ReportError::Stream)?;
     stream.end().map_err(ReportError::Stream)?;
@@ -177,16 +167,14 @@ mod tests {
     }
 
     #[test]
-    fn a_report_that_an_editor_has_saved_is_read_or_refused_with_the_cause() {
+    fn a_report_that_an_editor_has_saved_is_read() {
         let json = r#"[{"SpecReports":[{"LeafNodeText":"a"}],"SuiteDescription":"one"}]"#;
         let (spec_texts, _) = texts(&format!("\u{feff}{json}")).unwrap();
         assert_eq!(spec_texts, ["a"]);
         let utf16: Vec<u8> =
             format!("\u{feff}{json}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let Err(ReportError::Stream(error)) = read_reports(&utf16[..], |_: SpecSummary| {}) else {
-            panic!("read as UTF-8");
-        };
-        assert!(error.to_string().contains("save it as UTF-8"), "{error}");
+        let suites = read_reports(&utf16[..], |_: SpecSummary| {}).unwrap();
+        assert_eq!(suites.len(), 1);
     }
 
     #[test]

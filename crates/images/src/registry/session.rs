@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use reqwest::header::{HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
@@ -246,7 +245,8 @@ impl Session {
         scope: Option<TokenScope<'_>>,
     ) -> RegistryFailure {
         let (code, url) = (response.status().as_u16(), response.url().clone());
-        let wait = header_text(&response, RETRY_AFTER).and_then(|seconds| seconds.parse().ok());
+        let wait = header_text(&response, RETRY_AFTER)
+            .and_then(|header| multibeam_text::parse_retry_after(header, jiff::Timestamp::now()));
         let is_same_origin = url.origin() == base.origin();
         // Ignore the body of an error from another host, because storage services echo the secret signature of a
         // pre-signed URL.
@@ -262,8 +262,7 @@ impl Session {
             text = text.replace(secret.as_str(), "***");
         }
         let has_auth = is_same_origin && state.challenge.is_some();
-        let failure =
-            RegistryFailure::from_status(code, wait.map(Duration::from_secs), &text, has_auth);
+        let failure = RegistryFailure::from_status(code, wait, &text, has_auth);
         with_redirect_host(failure, &url, base)
     }
 

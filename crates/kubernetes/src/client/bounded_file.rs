@@ -73,15 +73,6 @@ fn read_at_most(file: File) -> io::Result<Vec<u8>> {
 /// # Errors
 /// As [`read`], and if it is not text.
 pub(crate) fn read_text(path: impl AsRef<Path>) -> io::Result<String> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = bytes.as_chunks();
-        let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-        String::from_utf16(&units).ok().filter(|_| rest.is_empty())
-    };
-    let text = match &read(path)?[..] {
-        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xEF, 0xBB, 0xBF, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
-    };
+    let text = multibeam_text::decode(&read(path)?).map(String::from);
     text.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "it is not text"))
 }

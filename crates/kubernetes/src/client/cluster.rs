@@ -208,8 +208,8 @@ impl Cluster {
         self.connection.with_error_context("read /version", read).await
     }
 
-    /// Writes a kubeconfig for the suite's processes into `dir`, which must exist, as
-    /// [`crate::kubeconfig::write_private_copy`] does. The file is updated whenever the credentials are renewed.
+    /// Writes a kubeconfig for the suite's processes into `dir`, which must exist. It has mode 0600, absolute
+    /// paths, and only the chosen context. The file is updated whenever the credentials are renewed.
     ///
     /// # Errors
     /// If it cannot be written.

@@ -172,12 +172,7 @@ fn is_idempotent(method: &Method) -> bool {
 
 fn retry_after(outcome: &AttemptResult) -> Option<Duration> {
     let header = outcome.as_ref().ok()?.headers().get(RETRY_AFTER)?.to_str().ok()?;
-    if let Ok(seconds) = header.trim().parse() {
-        return Some(Duration::from_secs(seconds));
-    }
-    // Proxies may send a date instead.
-    let retry_at = jiff::fmt::rfc2822::parse(header).ok()?.timestamp();
-    Some(Duration::try_from(retry_at.duration_since(jiff::Timestamp::now())).unwrap_or_default())
+    multibeam_text::parse_retry_after(header, jiff::Timestamp::now())
 }
 
 #[cfg(test)]

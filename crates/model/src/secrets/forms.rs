@@ -142,7 +142,7 @@ pub(super) fn encoded_forms(part: &str) -> Vec<String> {
         ("\n", "\r\n"),
     ];
     let mut forms = Vec::from(substitutions.map(|(old, new)| part.replace(old, new)));
-    let hex = String::from_iter(part.bytes().map(|byte| format!("{byte:02x}")));
+    let hex = hex::encode(part);
     forms.extend([hex.to_uppercase(), hex]);
     if part.is_ascii() {
         // UTF-16, in either order of bytes.

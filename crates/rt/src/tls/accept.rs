@@ -30,7 +30,7 @@ use crate::reverse::Io;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Connections to a server, as a stream for `serve_with_incoming_shutdown`. TLS handshakes run in parallel,
-/// each for at most [`limits::HANDSHAKE_TIMEOUT`]. Dropping this closes the port.
+/// each for at most `limits::HANDSHAKE_TIMEOUT`. Dropping this closes the port.
 #[derive(Debug)]
 pub struct Incoming {
     listener: TcpListener,

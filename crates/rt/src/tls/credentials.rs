@@ -26,7 +26,7 @@ use crate::{clock, limits};
 /// The validated certificates and key of a service or user, for mutual TLS. Cheap to clone; all clones share their
 /// state.
 ///
-/// After the files change, new connections use them within [`limits::CERTIFICATE_INTERVAL`]. If the new files are
+/// After the files change, new connections use them within `limits::CERTIFICATE_INTERVAL`. If the new files are
 /// invalid or do not match each other, the old certificates stay in use, and one error is logged. After a reload, a
 /// server also closes the connections of peers that it would no longer accept.
 #[derive(Clone)]
@@ -111,7 +111,7 @@ impl Credentials {
         renewed
     }
 
-    /// Spawns a task that checks the files every [`limits::CERTIFICATE_INTERVAL`] and on SIGHUP. New connections
+    /// Spawns a task that checks the files every `limits::CERTIFICATE_INTERVAL` and on SIGHUP. New connections
     /// trigger the same check, but the task makes a bad file show up in logs and metrics even while no connection is
     /// made.
     ///

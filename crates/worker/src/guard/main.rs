@@ -34,8 +34,8 @@ const KILL_INTERVAL: Duration = Duration::from_millis(20);
 /// suspended, but the lease's clock keeps running.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs a guard, or the exec helper between a guard and its suite. `args` start with [`GUARD_COMMAND`] or
-/// [`EXEC_COMMAND`]. The calling process must not have started any threads.
+/// Runs a guard, or the exec helper between a guard and its suite. `args` start with `GUARD_COMMAND` or
+/// `EXEC_COMMAND`. The calling process must not have started any threads.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let mut args = args.into_iter();
     let command = args.next().unwrap_or_default();

@@ -31,7 +31,7 @@ pub struct GuardProgram {
 
 impl GuardProgram {
     /// Uses the current binary. Its `main` must pass its arguments to [`crate::guard::main`] if the first one is
-    /// [`GUARD_COMMAND`] or [`EXEC_COMMAND`].
+    /// `GUARD_COMMAND` or `EXEC_COMMAND`.
     ///
     /// # Errors
     /// If there is no `/proc`.

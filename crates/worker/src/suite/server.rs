@@ -10,7 +10,7 @@
 //!
 //! Rejecting a message does harm too, because Ginkgo continues as if it had arrived. So oversized reports are truncated
 //! instead. After any other invalid message, the caller should kill the process: see
-//! [`Server::subscribe_message_errors`].
+//! `Server::subscribe_message_errors`.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

@@ -32,8 +32,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 }
 
 fn read(bytes: &[u8]) -> Result<Vec<Evidence>, InputError> {
-    super::read(bytes, "a.tar", super::JunitMode::Strict)
-        .map(|collected| collected.expect("an archive"))
+    super::read(bytes, "a.tar").map(|collected| collected.expect("an archive"))
 }
 
 fn fault(kind: EntryType, path: &str, link: &str) -> EntryFault {
@@ -164,7 +163,7 @@ fn damaged_archives_are_errors() {
     }
     let empty = archive(|builder| add(builder, EntryType::Regular, "x", "", b"y"));
     assert!(matches!(read(&empty), Err(InputError::Nothing { .. })));
-    assert_eq!(Compression::from_head(b"<testsuites/>"), None);
+    assert_eq!(ArchiveFormat::from_head(b"<testsuites/>"), None);
 }
 
 #[test]

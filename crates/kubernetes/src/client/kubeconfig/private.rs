@@ -50,8 +50,7 @@ pub(crate) fn replace_in_kubeconfigs(
     // A pipe cannot be written back.
     for file in files.iter().filter(|file| file.is_file()) {
         let failed = |source| ReplaceError::Io { file: file.clone(), source };
-        let old = String::from_utf8(crate::client::bounded_file::read(file).map_err(failed)?);
-        let old = old.map_err(|error| failed(io::Error::other(error)))?;
+        let old = crate::client::bounded_file::read_text(file).map_err(failed)?;
         let new = changes.iter().fold(old.clone(), |text, (old, new)| text.replace(old, new));
         if new == old {
             continue;

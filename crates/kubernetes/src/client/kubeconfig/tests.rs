@@ -181,6 +181,11 @@ fn renewed_tokens_replace_old_ones_and_nothing_else() {
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o640);
     assert!(!dir.path().join("config.lock").exists());
 
+    let utf16 = "\u{feff}id: old-1\n".encode_utf16().flat_map(u16::to_le_bytes);
+    fs::write(&file, Vec::from_iter(utf16)).unwrap();
+    replace_in_kubeconfigs(&files, &[("old-1", "new-1")]).unwrap();
+    assert_eq!(fs::read_to_string(&file).unwrap(), "id: new-1\n");
+
     // A lock file means that kubectl is writing the kubeconfig.
     fs::write(dir.path().join("config.lock"), "").unwrap();
     assert!(

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek as _};
 use std::path::Path;
 
-use flate2::read::GzDecoder;
+use multibeam_files::Gzip;
 use multibeam_model::secrets::Redactor;
 use multibeam_redact::{RedactionError, SecretCleaner};
 
@@ -29,7 +29,7 @@ pub(super) fn unpack_plugin_results(
     let cleaner = SecretCleaner::new(redactor).overwriting();
     // Decompress here, because logs can exceed the archive reader's limit on the compression ratio. The reader's size
     // limit still applies.
-    let unpacked = write_files(GzDecoder::new(BufReader::new(archive)), &staging_dir, cleaner);
+    let unpacked = write_files(Gzip::new(BufReader::new(archive)), &staging_dir, cleaner);
     unpacked
         .and_then(|omitted_files| fs::rename(&staging_dir, destination).map(|()| omitted_files))
         .inspect_err(|_| drop(fs::remove_dir_all(&staging_dir)))
@@ -108,6 +108,21 @@ mod tests {
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(&bytes[..bytes.len() - cut]).unwrap();
         file
+    }
+
+    #[test]
+    fn all_members_of_a_padded_gzip_file_are_read() {
+        let mut tar = Vec::new();
+        let mut whole = test_archive("a", tar::EntryType::Regular, 0);
+        whole.rewind().unwrap();
+        Gzip::new(BufReader::new(whole)).read_to_end(&mut tar).unwrap();
+        let (home, mut file) = (tempfile::tempdir().unwrap(), tempfile::tempfile().unwrap());
+        for part in tar.chunks(513) {
+            GzEncoder::new(&file, Compression::fast()).write_all(part).unwrap();
+        }
+        file.write_all(&[0; 100]).unwrap();
+        unpack_plugin_results(file, &home.path().join("out"), &Redactor::default()).unwrap();
+        assert_eq!(fs::read(home.path().join("out/a")).unwrap(), b"hi");
     }
 
     #[test]

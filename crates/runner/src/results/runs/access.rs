@@ -40,7 +40,7 @@ pub enum RunAccess {
     Running(RunDirectory, Box<RunClient>),
     /// The run's process has written the reports, and its coordinator has shut down.
     Finishing(RunDirectory, FinishingStep),
-    /// No process is working on the run, so a command can lock it with [`lock_run_directory`].
+    /// No process is working on the run, so a command can lock it with `lock_run_directory`.
     Idle(RunDirectory),
 }
 

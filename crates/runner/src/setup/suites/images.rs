@@ -53,7 +53,7 @@ pub(crate) async fn download_suite(
     fetch_suite(source, release, notices).await.map_err(with_hint)
 }
 
-/// Gets the suite of a release. Unlike [`download_suite`], its errors have no advice about `--registry`.
+/// Gets the suite of a release. Unlike `download_suite`, its errors have no advice about `--registry`.
 ///
 /// # Errors
 /// When the suite cannot be downloaded or unpacked.
