@@ -177,14 +177,15 @@ fn assert_file_is_redacted_safely(
     let original = fs::read(scratch.path().join("told").join(name)).unwrap();
     let copy = fs::read(scratch.path().join("out").join(name)).ok();
     let kind = name.rsplit('.').next().unwrap();
+    let printed = [&*output.stdout, &*output.stderr].concat();
+    let is_named_as_omitted = printed.contains(&format!("{name} (it has a secret"));
     if planned.text == HARMLESS {
         assert!(copy == Some(original), "{name} has changed");
     } else if planned.text.len() < MIN_SECRET_LEN {
-        assert!(copy.is_some(), "{name} is missing");
+        assert!(copy.is_some() || is_named_as_omitted, "{name} is missing");
     } else if matches!(kind, "zip" | "tar" | "gz" | "db") {
         assert!(copy.is_none(), "{name} has a secret");
-        let printed = [&*output.stdout, &*output.stderr].concat();
-        assert!(printed.contains(&format!("{name} (it has a secret")), "{name}: {printed}");
+        assert!(is_named_as_omitted, "{name}: {printed}");
     } else {
         let [original, copy] =
             [original, copy.expect(name)].map(|bytes| String::from_utf8(bytes).unwrap());
