@@ -40,15 +40,16 @@ mod worker;
 
 use std::path::{Path, PathBuf};
 
-use multibeam_runner::runs::find::notify_if_newest_not_started;
-use multibeam_runner::runs::scrub::{scrub_old_secrets, scrub_old_secrets_in_tree};
+use multibeam_runs::find::notify_if_newest_not_started;
+use multibeam_runs::scrub::{scrub_old_secrets, scrub_old_secrets_in_tree};
 use multibeam_switching::Tool;
 
 use crate::args::{Cli, Command, HistoryCommand, RunLocation};
 use crate::default_results::resolve_results_dir;
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
-use crate::runtime::{self, LogSettings};
+use crate::runtime;
+use crate::runtime::LogSettings;
 use crate::terminal::set_stderr_color;
 
 /// Runs a command line.

@@ -12,12 +12,13 @@ use multibeam_images::ImageError;
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::ReadError;
 use multibeam_run_format::ExportError;
-use multibeam_runner::ErrorKind;
-pub(crate) use multibeam_runner::error::format_error_chain;
-use multibeam_runner::runs::fetch::FetchError;
+use multibeam_runs::fetch::FetchError;
+use multibeam_support::error::ErrorKind;
 use tonic::Status;
 
 use crate::terminal::{OutputError, diagnostic_styles, print_stderr, sanitize_lines};
+
+pub(crate) use multibeam_support::error::format_error_chain;
 
 /// An exit status of `multibeam`. `multibeam --help` lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -201,8 +202,8 @@ impl fmt::Display for Failure {
     }
 }
 
-impl From<&multibeam_runner::Error> for CliError {
-    fn from(error: &multibeam_runner::Error) -> Self {
+impl From<&multibeam_support::error::Error> for CliError {
+    fn from(error: &multibeam_support::error::Error) -> Self {
         let exit = error.kind().into();
         let first = match error.findings() {
             _ if error.is_announced() => Self::Printed(exit),
@@ -223,7 +224,7 @@ macro_rules! from_library {
     ($($error:ty),*) => {$(
         impl From<$error> for CliError {
             fn from(error: $error) -> Self {
-                Self::from(&multibeam_runner::Error::from(error))
+                Self::from(&multibeam_support::error::Error::from(error))
             }
         }
     )*};
@@ -231,8 +232,8 @@ macro_rules! from_library {
 
 from_library!(ExportError, FetchError, ImageError, InputError, ReadError, Status, StoreError);
 
-impl From<multibeam_runner::Error> for CliError {
-    fn from(error: multibeam_runner::Error) -> Self {
+impl From<multibeam_support::error::Error> for CliError {
+    fn from(error: multibeam_support::error::Error) -> Self {
         Self::from(&error)
     }
 }

@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal as _};
 
 use multibeam_runner::doctor::ClusterCheckReport;
-use multibeam_runner::{Notice, Notices};
+use multibeam_support::notice::{Notice, Notices};
 
 use crate::error::CliError;
 use crate::terminal::{

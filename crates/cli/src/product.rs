@@ -6,10 +6,10 @@ use std::path::Path;
 
 use multibeam_runfile::Diagnostics;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
-use multibeam_runner::Error;
-use multibeam_runner::files::{read_start, write_new};
 use multibeam_runner::run_file::findings::require_valid;
 use multibeam_submission::{ParsedProductFile, ProductFile, ask, parse};
+use multibeam_support::error::Error;
+use multibeam_support::files::{read_start, write_new};
 
 use crate::notices::stderr_notices;
 use crate::terminal::print_message;

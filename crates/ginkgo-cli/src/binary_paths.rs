@@ -5,8 +5,8 @@ use std::fs::{self, File};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use multibeam_runner::Notices;
-use multibeam_runner::suites::cache;
+use multibeam_support::cache;
+use multibeam_support::notice::Notices;
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;

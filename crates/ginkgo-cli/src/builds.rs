@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::{StreamExt as _, stream};
-use multibeam_runner::Error;
+use multibeam_support::error::Error;
 use tokio::process::Command;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -15,7 +15,8 @@ use tokio::task::JoinSet;
 use crate::binary::entrypoint_stamp_flag;
 use crate::context::GinkgoCliContext;
 use crate::flags::{CommandLine, FlagPurpose};
-use crate::packages::{self, Package, relative_path};
+use crate::packages;
+use crate::packages::{Package, relative_path};
 use crate::project::go_command;
 use crate::release::{PRINTS_BUILT_PATH_SINCE, STRIPS_SYMBOLS_SINCE};
 

@@ -4,8 +4,8 @@ use std::fs;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::path::{Path, PathBuf};
 
-use multibeam_runner::Notices;
-use multibeam_runner::suites::cache;
+use multibeam_support::cache;
+use multibeam_support::notice::Notices;
 
 /// How many runs of a suite are kept.
 const KEPT_RUNS: usize = 5;

@@ -12,8 +12,7 @@ use std::io::{self, Read as _, Write as _};
 use std::process::{Child, ExitStatus, Stdio};
 use std::time::Duration;
 
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::{Error, ErrorKind};
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_worker::parent_pids;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_ginkgo::render::Palette;
-use multibeam_runner::Notices;
+use multibeam_support::notice::Notices;
 use multibeam_text::ci::escape_ci_commands;
 use tokio::sync::watch;
 

@@ -13,9 +13,11 @@ use multibeam_model::event::EventKind;
 use multibeam_rt::drain::SignalDebouncer;
 use multibeam_run_dir::{observe_phase, was_executed_in};
 use multibeam_run_format::layout::{HTML_REPORT, RunDirectory};
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::suites::{cache, discovery};
-use multibeam_runner::{Error, ErrorKind, Event, Location, ReportFeedItem, Run, SpecReportFeed};
+use multibeam_runner::suites::discovery;
+use multibeam_runner::{Event, ReportFeedItem, Run, SpecReportFeed};
+use multibeam_support::cache;
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
+use multibeam_support::location::Location;
 use multibeam_text::ci::escape_ci_commands;
 use multibeam_worker::progress_reports;
 

@@ -13,7 +13,8 @@ use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec,
 use multibeam_runfile::{MAX_RUN_OR_CLUSTER_NAME, is_target_name};
 use multibeam_runner::shards::Sharding;
 use multibeam_runner::suites::arguments::SuiteArguments;
-use multibeam_runner::{Error, ReportDir};
+use multibeam_runs::report_dir::ReportDir;
+use multibeam_support::error::Error;
 use multibeam_worker::discover::KUBERNETES_SUITE;
 
 use crate::binary::binary_contains_string;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use multibeam_ginkgo::argv::given::{parse_go_bool, parse_go_duration};
 use multibeam_ginkgo::report::duration::format_nanos;
 use multibeam_ginkgo::version::Version;
-use multibeam_runner::Error;
+use multibeam_support::error::Error;
 
 use self::FlagPurpose::{Build, Cli, Delegated, Ignored, Suite};
 use self::ValueType::{List, Number, Switch, Text, Time};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_runfile::is_label_key;
-use multibeam_runner::Error;
+use multibeam_support::error::Error;
 
 const LABELS_VARIABLE: &str = "MULTIBEAM_LABELS";
 

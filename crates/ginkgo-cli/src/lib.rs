@@ -40,12 +40,10 @@ use std::path::Path;
 
 use multibeam_files::BROKEN_PIPE_EXIT_STATUS;
 use multibeam_ginkgo::version::Version;
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::{Error, ErrorKind};
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use tokio::sync::watch;
 
 use self::command::RunCommand;
-pub use self::context::GinkgoCliContext;
 use self::context::{BrokenPipeWatcher, raise_interrupt_count};
 use self::engine_config::is_shard;
 use self::flags::CommandLine;
@@ -53,6 +51,8 @@ use self::project::{GoModule, delegate_to_ginkgo};
 use self::record::{InvocationRecord, requested_results_dir};
 use self::release::GinkgoRelease;
 use self::reports::OutputFiles;
+
+pub use self::context::GinkgoCliContext;
 
 const USAGE: &str = "\
 Runs Ginkgo suites with the flags of the ginkgo command, and can be symlinked as ginkgo.
@@ -185,7 +185,7 @@ async fn run_suites(
     }
     // The scratch directory receives the test binaries of read-only packages. It is created in the cache, because the
     // system's temporary directory may be mounted `noexec`.
-    let cache = multibeam_runner::suites::cache::directory(&context.notices);
+    let cache = multibeam_support::cache::directory(&context.notices);
     let scratch =
         tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir_in(cache);
     let scratch = scratch.or_fail(ErrorKind::Environment)?;

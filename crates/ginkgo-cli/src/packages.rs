@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
-use multibeam_runner::Error;
-use multibeam_runner::files::read_limited;
+use multibeam_support::error::Error;
+use multibeam_support::files::read_limited;
 
 use crate::flags::{CommandLine, is_test_binary};
 use crate::release::{FINDS_ENTRYPOINT_SINCE, GinkgoRelease};

@@ -5,8 +5,8 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::version::Version;
-use multibeam_runner::files::{read_text, write_error};
-use multibeam_runner::{Error, ErrorKind};
+use multibeam_support::error::{Error, ErrorKind};
+use multibeam_support::files::{read_text, write_error};
 use tokio::process::Command;
 
 use crate::cache::cache_directory_for;

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
+use multibeam_runner::Outcome;
 use multibeam_runner::shards::{CommandRecorder, PER_ATTEMPT_FLAGS, Sharding};
-use multibeam_runner::{Error, Outcome};
+use multibeam_support::error::Error;
 
 use crate::engine_config::is_shard;
 use crate::flags::{CommandLine, FlagPurpose};

@@ -7,7 +7,7 @@ use std::path::Path;
 use multibeam_ginkgo::render::ReportDialect;
 use multibeam_ginkgo::version::Version;
 use multibeam_runfile::MAX_PROCESSES;
-use multibeam_runner::files::read_text;
+use multibeam_support::files::read_text;
 
 use crate::project::GoModule;
 

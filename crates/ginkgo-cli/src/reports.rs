@@ -8,9 +8,9 @@ use multibeam_ginkgo::render::{MemorySource, ReportDialect, ReportSource, json, 
 use multibeam_ginkgo::report::SuiteHeader;
 use multibeam_ginkgo::version::Version;
 use multibeam_run_format::ExportError;
-use multibeam_runner::Error;
-use multibeam_runner::files::{write_creating_dirs, write_error, write_file};
 use multibeam_runner::shards::merge_coverage_profiles;
+use multibeam_support::error::Error;
+use multibeam_support::files::{write_creating_dirs, write_error, write_file};
 
 use crate::binary_paths::is_read_only;
 use crate::flags::CommandLine;

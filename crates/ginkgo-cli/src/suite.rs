@@ -5,7 +5,7 @@ use std::process::{ExitStatus, Stdio};
 
 use multibeam_ginkgo::argv::given::{take_flag_values, take_switch};
 use multibeam_ginkgo::render::{ConsoleSettings, Verbosity};
-use multibeam_runner::Error;
+use multibeam_support::error::Error;
 use tokio::process::Command;
 
 use crate::packages::Package;

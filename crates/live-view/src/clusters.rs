@@ -1,6 +1,6 @@
 //! The per-cluster results in the summary of a run.
 
-use multibeam_runner::page::ClusterBreakdown;
+use multibeam_runs::page::ClusterBreakdown;
 use multibeam_text::{Column, Table, fit_to_width, sanitize_line};
 
 use crate::style::{Line, Role};

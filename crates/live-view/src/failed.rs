@@ -7,7 +7,7 @@ use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_run_format::status::SUITE_NODE;
 use multibeam_run_format::summary::Summary;
-use multibeam_runner::page::{ClusterBreakdown, KnownCause};
+use multibeam_runs::page::{ClusterBreakdown, KnownCause};
 use multibeam_text::{count, join_with_and, without_colours};
 
 use super::failures::{FailingSpec, failures_by_spec};

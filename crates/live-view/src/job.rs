@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use multibeam_model::outcome::Verdict;
 use multibeam_run_format::summary::{RunState, Summary};
 use multibeam_run_format::{Conclusion, RunJson};
-use multibeam_runner::shards::Shard;
+use multibeam_shards::Shard;
 use multibeam_text::github::{escape_message, escape_property};
 use multibeam_text::markdown::{code, code_block};
 use multibeam_text::{fit_to_width, sanitize_line, sanitize_lines, truncate_to_bytes};

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use multibeam_html::short_duration;
 use multibeam_model::status::RunStatus;
 use multibeam_run_format::summary::Summary;
-use multibeam_runner::certification::CertificationAnswer;
-use multibeam_runner::page::HtmlReport;
+use multibeam_runs::certification::CertificationAnswer;
+use multibeam_runs::page::HtmlReport;
 use multibeam_text as text;
 use multibeam_text::{count, fit_to_width, sanitize_line};
 

@@ -2,7 +2,5 @@
 
 pub mod coverage;
 pub mod plugins;
-pub(crate) mod report_dir;
 pub mod shards;
 pub mod snapshot;
-pub mod triage;

@@ -27,49 +27,45 @@
 //!
 //! # The parts of this crate
 //!
-//! Two directories of `src` implement a run: `run`, where `steps.rs` lists the steps in order, and [`services`], which
-//! starts or connects to the coordinator, the workers, and the ledger (the database of results). The other directories
-//! are also used by commands that run no suite:
+//! Two directories of `src` implement a run: `run`, where `steps.rs` lists the steps in order, and `engine`, which
+//! starts the coordinator, the workers, and the ledger (the database of results). The other modules are also used by
+//! commands that run no suite:
 //!
-//! | directory | module | purpose |
+//! | where | module | purpose |
 //! |---|---|---|
 //! | `setup`: before a run | [`run_file`] | reading and checking a run file |
 //! | | [`suites`] | fetching the suite of a release, and listing its specs and images |
 //! | | [`doctor`] | whether clusters are ready for a suite |
 //! | `addons`: on request | [`shards`] | dividing a run among jobs, and merging their results |
 //! | | [`plugins`] | plugins in Sonobuoy's format, for [`Run::plugins`] |
-//! | | [`coverage`], [`snapshot`] | the API coverage of a run, and snapshots of its clusters |
-//! | `results`: after a run | [`runs`] | finding a run, and fetching or exporting its results |
+//! | | [`coverage`], [`snapshot`] | the audit events of a run, and snapshots of its clusters |
+//! | the crate `multibeam-runs` | [`runs`] | finding a run, and fetching or exporting its results |
 //! | | [`page`], [`history`] | the HTML report, and spec durations from earlier runs |
-//! | `support` | [`error`], [`notice`], [`files`] | messages for the user, bounded reads, and atomic writes |
+//! | | [`services`] | connections to a coordinator service |
+//! | the crate `multibeam-support` | [`error`], [`notice`], [`files`] | messages for the user, bounded reads, and atomic writes |
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 mod addons;
-mod results;
+mod engine;
 mod run;
-pub mod services;
 mod setup;
-mod support;
 
-use addons::report_dir;
-pub use addons::triage;
 pub use addons::{coverage, plugins, shards, snapshot};
-pub use results::certification;
-pub use results::{history, page, runs};
+pub use multibeam_runs::{self as runs, grpc as services, history, page};
+pub use multibeam_support::{error, files, notice};
 pub use setup::{doctor, run_file, suites};
-pub use support::json_object::JsonObject;
-pub use support::{blocking, clock, error, files, location, notice, shown_path};
 
 pub use error::{Error, ErrorKind};
-pub use location::{Location, Tls};
 pub use multibeam_aggregator::render::{ReportFeedItem, SpecReportFeed};
 pub use multibeam_model as model;
 pub use multibeam_probe::Mode as ProbeMode;
 pub use multibeam_run_format::Conclusion;
 pub use multibeam_runfile::Mode;
+pub use multibeam_runs::report_dir::ReportDir;
+pub use multibeam_runs::request::options::JournalAccess;
+pub use multibeam_support::location::{Location, Tls};
 pub use notice::{Notice, Notices};
-pub use report_dir::ReportDir;
 pub use run::{
     Control, DetachedRun, Event, Handle, InCluster, Outcome, ResolvedRun, Run, run_as_guard,
     watch_run,

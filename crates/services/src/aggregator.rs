@@ -23,10 +23,11 @@ use multibeam_rt::server;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
 use multibeam_rt::trace::ExtractLayer;
-use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _, combine_results};
-use multibeam_runner::services::server::{host_name, listen, spawn_server};
-use multibeam_runner::services::{connect, roles};
-use multibeam_runner::{Notices, Tls};
+use multibeam_runs::grpc::server::{host_name, listen, spawn_server};
+use multibeam_runs::grpc::{connect, roles};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _, combine_results};
+use multibeam_support::location::Tls;
+use multibeam_support::notice::Notices;
 use tokio::sync::mpsc;
 
 use crate::lifecycle::{

@@ -17,11 +17,13 @@ use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
 use multibeam_rt::{memory, server};
-use multibeam_runner::runs::last_runs::export_last_runs;
-use multibeam_runner::services::served::RunClient;
-use multibeam_runner::services::server::{host_name, listen, server_url, spawn_server};
-use multibeam_runner::services::{connect, roles};
-use multibeam_runner::{Error, Notices, retry_failures_of_ended_runs};
+use multibeam_runner::retry_failures_of_ended_runs;
+use multibeam_runs::grpc::served::RunClient;
+use multibeam_runs::grpc::server::{host_name, listen, server_url, spawn_server};
+use multibeam_runs::grpc::{connect, roles};
+use multibeam_runs::last_runs::export_last_runs;
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 
 use crate::lifecycle::{
     Addresses, ShutdownReason, install_signal_handlers, shut_down, start_admin_server,

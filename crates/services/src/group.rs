@@ -11,8 +11,10 @@ use multibeam_proto::aggregator::v1::{
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::identity::Role;
 use multibeam_rt::replicas::Replicas;
-use multibeam_runner::services::{connect, site};
-use multibeam_runner::{Error, Notices, Tls};
+use multibeam_runs::grpc::{connect, site};
+use multibeam_support::error::Error;
+use multibeam_support::location::Tls;
+use multibeam_support::notice::Notices;
 use tonic::{Response, Status};
 
 pub use self::backups::SavedBackup;

@@ -12,10 +12,9 @@ use multibeam_rt::metrics::Metrics;
 use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
-use multibeam_runner::Notices;
-use multibeam_runner::files::write_error;
-
-use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::files::write_error;
+use multibeam_support::notice::Notices;
 
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 

@@ -7,7 +7,7 @@ use multibeam_kubernetes::pods::CurrentPod;
 use multibeam_kubernetes::{Cluster, ClusterAccess, Timeouts};
 use multibeam_rt::reverse::ReverseListener;
 use multibeam_rt::tasks::Spawner;
-use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// Listens for connections.
 ///

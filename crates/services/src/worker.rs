@@ -15,11 +15,13 @@ use multibeam_rt::limits;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
-use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
-use multibeam_runner::services::connect;
-use multibeam_runner::services::server::host_name;
-use multibeam_runner::suites::cache;
-use multibeam_runner::{Notices, Tls, WorkerSetup};
+use multibeam_runner::WorkerSetup;
+use multibeam_runs::grpc::connect;
+use multibeam_runs::grpc::server::host_name;
+use multibeam_support::cache;
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::location::Tls;
+use multibeam_support::notice::Notices;
 use multibeam_worker::agent::{
     AgentConfig, HostLimits, ReadinessCheckConfig, TargetSetup, check_binary, monitor_ledger,
     serve_with_setup,

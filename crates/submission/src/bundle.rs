@@ -3,25 +3,26 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::{ProductFile, Submission, placeholder_keys, plan, unused_targets};
 use multibeam_conformance::catalog::KnownCatalogs;
 use multibeam_conformance::{MinorRelease, Request};
 use multibeam_reader::own::{NoResultsReason, no_results_reason, runs_in};
 use multibeam_run_format::RunJson;
 use multibeam_run_format::layout::RunDirectory;
-use multibeam_runner::clock::today;
-use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
-use multibeam_runner::notice::Notices;
-use multibeam_runner::runs::read::RunResults;
-use multibeam_runner::suites::required::required_test_lists;
+use multibeam_runs::certification::required_test_lists;
+use multibeam_runs::read::RunResults;
+use multibeam_support::clock::today;
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
+use multibeam_support::notice::Notices;
 use multibeam_text::sanitize_line;
 
 use super::choice::{RunPurpose, choose_targets};
 use super::evidence::ineligibility_reason;
 use super::lists::{load_user_supplied_list, require_single_release};
 use super::releases::resolve_latest_release;
-pub use super::submission::{Settings, SubmissionOutcome};
 use super::submission::{SubmissionWriter, read_checksums};
+use crate::{ProductFile, Submission, placeholder_keys, plan, unused_targets};
+
+pub use super::submission::{Settings, SubmissionOutcome};
 
 /// Creates a submission for each target (a tested cluster configuration). `load_product` loads the vendor's product
 /// details, or prompts for them.

@@ -3,15 +3,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::ProductFile;
 use multibeam_conformance::MinorRelease;
 use multibeam_conformance::catalog::KnownCatalogs;
+use multibeam_model::outcome::Verdict;
 use multibeam_run_format::run_json::timestamp_from_go;
 use multibeam_run_format::{RunJson, TargetJson};
-use multibeam_runner::certification::{
+use multibeam_runs::certification::{
     CertificationObstacle, covers_most_required_tests, suite_release,
 };
-use multibeam_runner::model::outcome::Verdict;
+
+use crate::ProductFile;
 
 /// The purpose for which a target was run. Later variants take precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

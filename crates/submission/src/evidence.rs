@@ -11,11 +11,11 @@ use multibeam_conformance::{
 use multibeam_run_format::layout::RUN_JSON;
 use multibeam_run_format::plugins::PLUGIN_JSON;
 use multibeam_run_format::{RunJson, TargetJson};
-use multibeam_runner::blocking::block_on;
-use multibeam_runner::certification::{CertificationObstacle, verify_certifiability};
-use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
-use multibeam_runner::notice::Notices;
-use multibeam_runner::runs::read::{Checksums, RunResults};
+use multibeam_runs::certification::{CertificationObstacle, verify_certifiability};
+use multibeam_runs::read::{Checksums, RunResults};
+use multibeam_support::blocking::block_on;
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
+use multibeam_support::notice::Notices;
 use multibeam_text::sanitize_line;
 
 use super::online;

@@ -13,11 +13,12 @@ use multibeam_conformance::limits::MAX_SMALL_FILE_BYTES;
 use multibeam_conformance::{Evidence, MinorRelease, Release, Request, release_needing_list};
 use multibeam_files::read_head;
 use multibeam_images::{ImageError, upstream_release};
-use multibeam_runner::blocking::block_on;
-use multibeam_runner::error::{Error, ErrorKind, OrFail as _, format_error_chain};
-use multibeam_runner::notice::Notices;
-use multibeam_runner::suites::images::{self, fetch_suite, suite_source};
-use multibeam_runner::suites::required::required_test_lists;
+use multibeam_runner::suites::images;
+use multibeam_runner::suites::images::{fetch_suite, suite_source};
+use multibeam_runs::certification::required_test_lists;
+use multibeam_support::blocking::block_on;
+use multibeam_support::error::{Error, ErrorKind, OrFail as _, format_error_chain};
+use multibeam_support::notice::Notices;
 use multibeam_text::sanitize_line;
 use tokio::io::AsyncReadExt as _;
 

@@ -1,10 +1,9 @@
 //! Determines the newest Kubernetes release, which decides which releases qualify for certification.
 
 use multibeam_conformance::MinorRelease;
-use multibeam_runner::ErrorKind;
-use multibeam_runner::blocking::block_on;
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::notice::Notices;
+use multibeam_support::blocking::block_on;
+use multibeam_support::error::{ErrorKind, OrFail as _};
+use multibeam_support::notice::Notices;
 
 use super::online::newest_release;
 

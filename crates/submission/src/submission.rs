@@ -5,10 +5,6 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use crate::archive::Checksums;
-use crate::{
-    ReadmeInputs, SUBMISSION_FILES, Submission, archive, product_yaml, pull_request, render_readme,
-};
 use multibeam_conformance::catalog::{Catalog, CatalogOrigin, KnownCatalogs};
 use multibeam_conformance::{
     MinorRelease, PullRequest, Request, Verdict, VerificationReport, input,
@@ -17,13 +13,17 @@ use multibeam_files::{OutputDir, OutputError};
 use multibeam_reader::own::read_contexts;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT};
 use multibeam_run_format::{ArchiveInput, RunJson};
-use multibeam_runner::certification::{read_certification_files, verify_certifiability};
-use multibeam_runner::error::{Error, combine_results};
-use multibeam_runner::files::{MAX_TEXT, read_limited, write_creating_dirs, write_error};
-use multibeam_runner::notice::Notices;
+use multibeam_runs::certification::{read_certification_files, verify_certifiability};
+use multibeam_support::error::{Error, combine_results};
+use multibeam_support::files::{MAX_TEXT, read_limited, write_creating_dirs, write_error};
+use multibeam_support::notice::Notices;
 
 use super::evidence::check_urls;
 use super::lists::test_lists_for_results;
+use crate::archive::Checksums;
+use crate::{
+    ReadmeInputs, SUBMISSION_FILES, Submission, archive, product_yaml, pull_request, render_readme,
+};
 
 /// The directory for pull request titles and bodies. They are not part of a submission, which has exactly four files.
 const PULL_REQUESTS_DIR: &str = "pull-requests";

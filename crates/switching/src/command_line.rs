@@ -2,8 +2,9 @@
 
 use std::io::Write;
 
-use multibeam_runner::files::read_text;
-use multibeam_runner::{Error, Notices};
+use multibeam_support::error::Error;
+use multibeam_support::files::read_text;
+use multibeam_support::notice::Notices;
 
 use crate::perform::{failed_specs, forget_ended_run, perform};
 use crate::request::Tool;

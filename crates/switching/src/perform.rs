@@ -12,16 +12,19 @@ mod status;
 
 use std::io::Write;
 
-pub use archive::failed_specs;
+use child_process::{echo_and_run, print_escaped, print_verbatim};
+use current_run::CurrentRunLink;
 use multibeam_run_format::export::sonobuoy::SONOBUOY_VERSION;
 use multibeam_runner::run_file::clusters::{
     require_lasting_default_kubeconfig, require_lasting_kubeconfig,
 };
-use multibeam_runner::{Error, Notices};
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 
 use crate::request::{Action, Request, Tool};
-use child_process::{echo_and_run, print_escaped, print_verbatim};
-use current_run::CurrentRunLink;
+
+pub use archive::failed_specs;
+
 pub(crate) use current_run::forget_ended_run;
 
 /// Executes a request, and returns whether it succeeded. `version` is Multibeam's version. Child commands write to the

@@ -6,7 +6,7 @@
 use http::{Method, Request};
 use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::tls::ConnectInfo;
-use multibeam_runner::error::Error;
+use multibeam_support::error::Error;
 use sha2::{Digest as _, Sha256};
 
 /// Sets a fixed token, so that URLs stay valid after a restart.

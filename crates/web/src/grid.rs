@@ -8,12 +8,13 @@ use axum::response::IntoResponse as _;
 use http::Uri;
 use http::header::CONTENT_TYPE;
 use multibeam_grid::{Column, GateReport, Grid, GridQuery, TrendThresholds, show};
-use multibeam_runner::clock::now;
-use multibeam_runner::error::Error;
-use multibeam_runner::runs::past;
-use multibeam_runner::suites::cache;
+use multibeam_runs::past;
+use multibeam_support::cache;
+use multibeam_support::clock::now;
+use multibeam_support::error::Error;
 
-use super::response::{self, HandlerResult, query_value, query_values};
+use super::response;
+use super::response::{HandlerResult, query_value, query_values};
 use super::website::Website;
 use crate::pages::with_menu;
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_proto::aggregator::v1::FollowResponse;
-use multibeam_runner::error::Error;
-use multibeam_runner::runs::access::RunAccess;
+use multibeam_runs::access::RunAccess;
+use multibeam_support::error::Error;
 use tokio::time::{Instant, timeout};
 use tonic::Streaming;
 

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use axum::response::{Html, IntoResponse, Response};
 use http::{HeaderValue, StatusCode, Uri};
-use multibeam_runner::error::{Error, ErrorKind};
+use multibeam_support::error::{Error, ErrorKind};
 
 use crate::pages::error_html;
 

@@ -9,17 +9,17 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Uri};
-use multibeam_runner::error::Error;
-use multibeam_runner::runs::access::RunAccess;
-use multibeam_runner::runs::stop;
+use multibeam_runs::access::RunAccess;
+use multibeam_runs::stop;
+use multibeam_support::error::Error;
 
 use super::access::{AuthMethod, AuthenticatedUser};
-use super::grid;
 use super::response::{
     HandlerError, HandlerResult, forbidden, html_response, query_value, with_security_headers,
 };
-use super::updates::{self, LivePage};
+use super::updates::LivePage;
 use super::website::Website;
+use super::{grid, updates};
 use crate::pages::log::LogPageFilter;
 use crate::pages::{cancel as cancel_page, with_menu};
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 use multibeam_rt::server::serve;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::{Incoming, Security};
-use multibeam_runner::error::Error;
-use multibeam_runner::runs::past;
-use multibeam_runner::services::server::{listen, server_url, spawn_server};
+use multibeam_runs::grpc::server::{listen, server_url, spawn_server};
+use multibeam_runs::past;
+use multibeam_support::error::Error;
 
 use super::access::AuthMethod;
 use super::routes::router;

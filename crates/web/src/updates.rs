@@ -13,10 +13,10 @@ use futures::{StreamExt as _, stream};
 use http::HeaderMap;
 use multibeam_run_format::layout::HTML_REPORT;
 use multibeam_run_format::summary::{RunState, Summary};
-use multibeam_runner::clock::now;
-use multibeam_runner::error::Error;
-use multibeam_runner::runs::list::RunListEntry;
-use multibeam_runner::runs::paste::format_command;
+use multibeam_runs::list::RunListEntry;
+use multibeam_runs::paste::format_command;
+use multibeam_support::clock::now;
+use multibeam_support::error::Error;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 

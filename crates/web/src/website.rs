@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_rt::tasks::{Drain, TaskGroup};
-use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use tokio::sync::{Mutex, Semaphore, oneshot};
 use tokio::time::Instant;
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
-use multibeam_runner::{Location, Tls};
+use multibeam_support::location::{Location, Tls};
 
 /// Where the run is: in a results directory, or at a coordinator.
 #[derive(Args, Clone, Debug, Default)]

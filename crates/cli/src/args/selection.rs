@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use clap::Args;
 use multibeam_ginkgo::argv::given::{last_flag_value, parse_go_duration};
-use multibeam_runner::{ReportDir, Run, Selection};
+use multibeam_runner::{Run, Selection};
+use multibeam_runs::report_dir::ReportDir;
 
 use super::clusters::ClusterArgs;
 

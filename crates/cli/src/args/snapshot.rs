@@ -1,7 +1,7 @@
 //! Flags for the cluster snapshots (objects, logs, and node journals) that `run` and `doctor` can save.
 
 use clap::Args;
-use multibeam_runner::snapshot::JournalAccess;
+use multibeam_runs::request::options::JournalAccess;
 
 /// Settings for collecting node journals in a cluster snapshot.
 #[derive(Args, Clone, Debug, Default)]

@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 
 use multibeam_run_format::summary::Summary;
-use multibeam_runner::page;
-use multibeam_runner::runs::access::{RunAccess, ensure_no_other_host_writes};
-use multibeam_runner::runs::conclusion::{fetch_conclusion, read_conclusion};
-use multibeam_runner::runs::paste::RunAt;
-use multibeam_runner::runs::read::RunResults;
-use multibeam_runner::runs::summarize::summarize_results;
+use multibeam_runs::access::{RunAccess, ensure_no_other_host_writes};
+use multibeam_runs::conclusion::{fetch_conclusion, read_conclusion};
+use multibeam_runs::page;
+use multibeam_runs::paste::RunAt;
+use multibeam_runs::read::RunResults;
+use multibeam_runs::summarize::summarize_results;
 
 use crate::args::{AttachArgs, ColorChoice};
 use crate::error::{CliError, Exit};

@@ -1,8 +1,8 @@
 //! `multibeam cancel`: cancels a run permanently.
 
-use multibeam_runner::runs::access::RunAccess;
-use multibeam_runner::runs::stop::{CancelOutcome, cancel_run};
-use multibeam_runner::services::served::user_name;
+use multibeam_runs::access::RunAccess;
+use multibeam_runs::grpc::served::user_name;
+use multibeam_runs::stop::{CancelOutcome, cancel_run};
 
 use crate::args::CancelArgs;
 use crate::error::{CliError, Exit};

@@ -1,14 +1,13 @@
 //! `multibeam check`: validates a run file or product file.
 
 use multibeam_runfile::{self as runfile, Diagnostics};
-use multibeam_runner::blocking::block_on;
-use multibeam_runner::error::OrFail as _;
 use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::load::{LoadedRunFile, SourceFile, load_source, validate_run_file};
 use multibeam_runner::suites::unfiltered::reject_unfiltered_targets;
-use multibeam_runner::{Error, ErrorKind};
 use multibeam_submission::bundle::warn_about_example_values;
 use multibeam_submission::{example_keys, is_product_file, parse};
+use multibeam_support::blocking::block_on;
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 
 use crate::args::{CheckArgs, SchemaOf};
 use crate::error::{CliError, Exit};

@@ -9,7 +9,7 @@ use multibeam_kubernetes::{Cluster, ClusterAccess, ClusterError, Timeouts};
 use multibeam_runner::run_file::clusters::connection_settings;
 use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::load::load_run_file;
-use multibeam_runner::services::server::host_name;
+use multibeam_runs::grpc::server::host_name;
 
 use crate::args::{CleanArgs, ColorChoice};
 use crate::error::{CliError, Exit};

@@ -2,8 +2,8 @@
 
 use multibeam_compare::gaps::{CoverageGaps, compare_runs};
 use multibeam_compare::{Comparison, show};
-use multibeam_runner::files::write_file;
-use multibeam_runner::runs::read::read_named_run;
+use multibeam_runs::read::read_named_run;
+use multibeam_support::files::write_file;
 
 use crate::args::{ColorChoice, CompareArgs};
 use crate::error::{CliError, Exit, OrExitStatus as _};

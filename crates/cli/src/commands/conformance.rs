@@ -6,11 +6,11 @@ use std::io::Write as _;
 use multibeam_conformance::catalog::{Catalog, CatalogOrigin, OutdatedLists, diff, stats};
 use multibeam_conformance::{certifiable_releases, report};
 use multibeam_durations::{DurationEstimator, Labels};
-use multibeam_runner::clock::today;
-use multibeam_runner::history::load_history_blocking;
-use multibeam_runner::suites::required::required_test_lists;
+use multibeam_runs::certification::required_test_lists;
+use multibeam_runs::history::load_history_blocking;
 use multibeam_submission::lists::{load_list_by_name, load_list_from_file};
 use multibeam_submission::releases::resolve_latest_release;
+use multibeam_support::clock::today;
 
 use crate::args::{
     ColorChoice, ConformanceArgs, ConformanceCommand, ListsArgs, ReleasesArgs, StatsArgs,

@@ -1,9 +1,9 @@
 //! `multibeam coordinator`: starts a coordinator service, and optionally its web UI.
 
-use multibeam_runner::services::connect;
-use multibeam_runner::{Location, Tls};
+use multibeam_runs::grpc::connect;
 use multibeam_services::Addresses;
 use multibeam_services::coordinator::{Settings, serve};
+use multibeam_support::location::{Location, Tls};
 use multibeam_web::{WebDataSource, WebServer};
 
 use crate::args::CoordinatorArgs;

@@ -14,8 +14,8 @@ use multibeam_coverage::answers::{
 };
 use multibeam_coverage::page::page;
 use multibeam_coverage::{Store, StoreError};
-use multibeam_runner::coverage::store::COVERAGE_DB_FILE;
-use multibeam_runner::files::write_file;
+use multibeam_runs::coverage::store::COVERAGE_DB_FILE;
+use multibeam_support::files::write_file;
 use serde::Serialize;
 
 use self::output::{note_if_outdated, note_missing_data, versioned_json, versioned_json_list};

@@ -1,6 +1,6 @@
 //! `multibeam deploy`: generates Kubernetes manifests and certificates for the services.
 
-use multibeam_runner::services::site::apply_commands;
+use multibeam_runs::grpc::site::apply_commands;
 use multibeam_services::deploy::{DeployOptions, GeneratedSite};
 use multibeam_text::join_with_and;
 use multibeam_text::shell::flag_with_value;

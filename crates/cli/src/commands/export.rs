@@ -3,8 +3,8 @@
 use multibeam_run_format::TargetJson;
 use multibeam_run_format::export::ExportMetadata;
 use multibeam_run_format::plugins::PLUGINS;
-use multibeam_runner::runs::export::{sonobuoy_archive, write_testgrid_build};
-use multibeam_runner::runs::read::RunResults;
+use multibeam_runs::export::{sonobuoy_archive, write_testgrid_build};
+use multibeam_runs::read::RunResults;
 
 use crate::args::{ExportArgs, ExportFormat};
 use crate::error::{CliError, Exit};

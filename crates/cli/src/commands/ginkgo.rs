@@ -3,7 +3,8 @@
 use multibeam_files::output::Stdout;
 use multibeam_ginkgo_cli::GinkgoCliContext;
 use multibeam_rt::drain::Signals;
-use multibeam_runner::{Error, Notice, Notices};
+use multibeam_support::error::Error;
+use multibeam_support::notice::{Notice, Notices};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 

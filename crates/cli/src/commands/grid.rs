@@ -6,12 +6,12 @@ use std::io::Write as _;
 use multibeam_grid::{
     Column, GateReport, Grid, GridQuery, Results, TrendThresholds, Verdict, show,
 };
-use multibeam_runner::blocking::block_on;
-use multibeam_runner::files::write_file;
-use multibeam_runner::runs::past;
-use multibeam_runner::services::connect;
-use multibeam_runner::services::served::RunClient;
-use multibeam_runner::suites::cache;
+use multibeam_runs::grpc::connect;
+use multibeam_runs::grpc::served::RunClient;
+use multibeam_runs::past;
+use multibeam_support::blocking::block_on;
+use multibeam_support::cache;
+use multibeam_support::files::write_file;
 
 use crate::args::{ColorChoice, GridArgs};
 use crate::error::{CliError, Exit, OrExitStatus as _};

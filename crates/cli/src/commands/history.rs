@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use multibeam_conformance::catalog::Catalog;
 use multibeam_durations::{History, Labels, file};
 use multibeam_model::spec_text::lowercase_without_tags;
-use multibeam_runner::files::write_file;
-use multibeam_runner::history::{DurationImport, HistoryStore, ImportError, import_spec_durations};
-use multibeam_runner::runs::read::send_reader_warnings;
+use multibeam_runs::history::{DurationImport, HistoryStore, ImportError, import_spec_durations};
+use multibeam_runs::read::send_reader_warnings;
+use multibeam_support::files::write_file;
 
 use crate::args::{
     ColorChoice, HistoryArgs, HistoryCommand, HistoryExportArgs, HistoryImportArgs,

@@ -8,10 +8,10 @@ use multibeam_images::{
     ImageError, MirrorEvent, MirrorOutcome, MirrorRequest, MirrorTarget, PlannedCopy, images_in,
     mirror, mirror_planned, plan_copies,
 };
-use multibeam_runner::suites::cache;
 use multibeam_runner::suites::conformance::is_conformance_image;
 use multibeam_runner::suites::images::{SuiteImageList, SuiteWithOrigin, list_suite_images};
 use multibeam_runner::suites::repo_list::Registries;
+use multibeam_support::cache;
 use serde_json::{Value, json};
 
 use crate::args::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, ImagesOf};

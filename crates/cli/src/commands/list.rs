@@ -1,12 +1,12 @@
 //! `multibeam list`: lists the specs or targets of a run without running them.
 
 use multibeam_model::run::RunSpec;
-use multibeam_runner::blocking::block_on;
 use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::origin::RunOrigin;
 use multibeam_runner::run_file::single_target::no_such_target_error;
 use multibeam_runner::suites::discovery::{FIXED_SEED, discover_all, group_targets_by_suite};
 use multibeam_runner::suites::releases::fetch_release_suites;
+use multibeam_support::blocking::block_on;
 
 use crate::args::{ColorChoice, ListArgs};
 use crate::default_results::with_run_file_hint;

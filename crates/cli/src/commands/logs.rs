@@ -7,16 +7,14 @@ use multibeam_model::SpecState;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FollowRequest, FollowResponse};
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_runner::runs::access::{RunAccess, still_starting_error};
-use multibeam_runner::runs::download::Download;
-use multibeam_runner::runs::fetch::fetch_summary;
-use multibeam_runner::runs::find::has_results_without_ledger;
-use multibeam_runner::runs::log::{
-    INDENT, SpecLogFilter, parse_header_state, rebuild_log_from_files,
-};
-use multibeam_runner::runs::running_log::RunningSpecs;
-use multibeam_runner::runs::stored::OfflineLedger;
-use multibeam_runner::services::served::RunClient;
+use multibeam_runs::access::{RunAccess, still_starting_error};
+use multibeam_runs::download::Download;
+use multibeam_runs::fetch::fetch_summary;
+use multibeam_runs::find::has_results_without_ledger;
+use multibeam_runs::grpc::served::RunClient;
+use multibeam_runs::log::{INDENT, SpecLogFilter, parse_header_state, rebuild_log_from_files};
+use multibeam_runs::running_log::RunningSpecs;
+use multibeam_runs::stored::OfflineLedger;
 use multibeam_text::ci::CiEscapingWriter;
 
 use crate::args::LogsArgs;

@@ -12,18 +12,17 @@ use multibeam_coordinator::plan::{
 use multibeam_durations::DurationEstimator;
 use multibeam_forecast::{Environment, Forecast, Scenario, SimulatedRun};
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_model::TargetId;
-use multibeam_model::idle_waits;
 use multibeam_model::load::Load;
-use multibeam_runner::blocking::block_on;
+use multibeam_model::{TargetId, idle_waits};
 use multibeam_runner::estimate_auto_concurrency;
-use multibeam_runner::files::write_file;
-use multibeam_runner::history::load_history_blocking;
 use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::origin::RunOrigin;
 use multibeam_runner::shards::{Shard, ShardSettings, Sharding};
 use multibeam_runner::suites::discovery::{FIXED_SEED, discover_catalogs};
 use multibeam_runner::suites::releases::fetch_release_suites;
+use multibeam_runs::history::load_history_blocking;
+use multibeam_support::blocking::block_on;
+use multibeam_support::files::write_file;
 
 use crate::args::{ColorChoice, PlanArgs};
 use crate::default_results::with_run_file_hint;

@@ -4,11 +4,11 @@ use std::io::Write as _;
 use std::path::Path;
 
 use multibeam_live_view::job::{job_annotations, job_summary_markdown};
-use multibeam_runner::Location;
-use multibeam_runner::page::read_report;
-use multibeam_runner::runs::paste::RunAt;
-use multibeam_runner::runs::status::job_summary;
-use multibeam_runner::runs::write::ResultsWriter;
+use multibeam_runs::page::read_report;
+use multibeam_runs::paste::RunAt;
+use multibeam_runs::status::job_summary;
+use multibeam_runs::write::ResultsWriter;
+use multibeam_support::location::Location;
 
 use crate::args::ReportArgs;
 use crate::error::{CliError, Exit};

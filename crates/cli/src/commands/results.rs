@@ -3,10 +3,10 @@
 use multibeam_model::Timestamp;
 use multibeam_model::status::RunStatus;
 use multibeam_run_format::summary::RunState;
-use multibeam_runner::runs::conclusion::read_conclusion;
-use multibeam_runner::runs::paste::RunAt;
-use multibeam_runner::runs::summarize::{summarize_best_effort, summarize_results};
-use multibeam_runner::runs::write::{ResultFiles, ResultsWriter};
+use multibeam_runs::conclusion::read_conclusion;
+use multibeam_runs::paste::RunAt;
+use multibeam_runs::summarize::{summarize_best_effort, summarize_results};
+use multibeam_runs::write::{ResultFiles, ResultsWriter};
 
 use crate::args::{ColorChoice, ResultsArgs};
 use crate::error::{CliError, Exit, OrExitStatus as _};

@@ -1,10 +1,10 @@
 //! `multibeam run`: starts or resumes a run.
 
 use multibeam_run_dir::{Phase, observe_phase};
-use multibeam_runner::runs::find::mark_not_started;
-use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::suites::selection::nothing_to_run_error;
 use multibeam_runner::{Control, DetachedRun, InCluster, ProbeMode, Run};
+use multibeam_runs::find::mark_not_started;
+use multibeam_runs::paste::RunAt;
 use multibeam_web::{WebDataSource, WebServer, serve_during};
 
 use crate::args::{ColorChoice, RunArgs};

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
-use multibeam_runner::runs::list::{RunListEntry, RunListRow, list_run_summaries};
+use multibeam_runs::list::{RunListEntry, RunListRow, list_run_summaries};
 use multibeam_text::{Column, Table};
 
 use crate::args::RunsArgs;

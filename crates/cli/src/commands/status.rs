@@ -6,11 +6,11 @@ use multibeam_model::event::EVENT_FORMAT;
 use multibeam_model::status::RunStatus;
 use multibeam_run_format::summary::{RunState, SpecResultCounts, Summary};
 use multibeam_runner::Conclusion;
-use multibeam_runner::runs::access::RunAccess;
-use multibeam_runner::runs::conclusion::fetch_conclusion;
-use multibeam_runner::runs::read::RunResults;
-use multibeam_runner::runs::status::current_summary;
-use multibeam_runner::runs::summarize::summarize_results;
+use multibeam_runs::access::RunAccess;
+use multibeam_runs::conclusion::fetch_conclusion;
+use multibeam_runs::read::RunResults;
+use multibeam_runs::status::current_summary;
+use multibeam_runs::summarize::summarize_results;
 use serde::Serialize;
 
 use crate::args::{ColorChoice, StatusArgs};

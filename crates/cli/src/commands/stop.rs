@@ -2,8 +2,8 @@
 
 use multibeam_run_dir::{Activity, Phase, observe_phase};
 use multibeam_run_format::layout::RunDirectory;
-use multibeam_runner::runs::paste::{RunAt, format_command};
-use multibeam_runner::runs::stop::stop;
+use multibeam_runs::paste::{RunAt, format_command};
+use multibeam_runs::stop::stop;
 
 use crate::args::StopArgs;
 use crate::error::{CliError, Exit};

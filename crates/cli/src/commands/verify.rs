@@ -5,8 +5,6 @@ use std::path::Path;
 use multibeam_conformance::input;
 use multibeam_conformance::report::{self, Format};
 use multibeam_conformance::{PullRequest, Request, Verdict, VerificationReport, claimed_release};
-use multibeam_runner::clock::today;
-use multibeam_runner::files::read_text;
 use multibeam_submission::evidence::{
     check_urls, expand_result_paths, keep_conformance_results, verify_for_certification,
     verify_run_checksums,
@@ -15,6 +13,8 @@ use multibeam_submission::lists::{
     load_user_supplied_list, require_single_release, test_lists_for_results,
 };
 use multibeam_submission::releases::resolve_latest_release;
+use multibeam_support::clock::today;
+use multibeam_support::files::read_text;
 
 use crate::args::{ColorChoice, ReportFormat, VerifyArgs};
 use crate::error::{CliError, Exit};

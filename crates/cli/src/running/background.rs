@@ -12,7 +12,7 @@ use multibeam_kubernetes::host::Executable;
 use multibeam_rt::drain::Signals;
 use multibeam_run_dir::{Activity, Phase, observe_phase};
 use multibeam_run_format::layout::RunDirectory;
-use multibeam_runner::runs::paste::{RunAt, format_command};
+use multibeam_runs::paste::{RunAt, format_command};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 

@@ -4,7 +4,8 @@ use std::future::Future;
 use std::pin::Pin;
 use std::time::Duration;
 
-use multibeam_runner::{Control, Error};
+use multibeam_runner::Control;
+use multibeam_support::error::Error;
 use tokio::time::{Instant, sleep_until};
 
 /// If a cancel request has no response after this time, the user is warned that it probably has not reached the ledger

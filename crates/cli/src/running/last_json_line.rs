@@ -3,7 +3,8 @@
 
 use multibeam_model::event::{EVENT_FORMAT, EventKind};
 use multibeam_model::status::RunStatus;
-use multibeam_runner::{Conclusion, Event, JsonObject};
+use multibeam_runner::{Conclusion, Event};
+use multibeam_support::json_object::JsonObject;
 
 use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::terminal::print_line;

@@ -5,11 +5,12 @@ use multibeam_model::status::RunStatus;
 use multibeam_rt::drain::Signals;
 use multibeam_run_dir::{Activity, FinishingStep, Phase, observe_phase};
 use multibeam_run_format::summary::Summary;
-use multibeam_runner::runs::access::{RunAccess, wait_while_phase};
-use multibeam_runner::runs::read::RunResults;
-use multibeam_runner::runs::status::fetch_current_status;
-use multibeam_runner::services::served::RunClient;
-use multibeam_runner::{Notice, Notices, await_retries};
+use multibeam_runner::await_retries;
+use multibeam_runs::access::{RunAccess, wait_while_phase};
+use multibeam_runs::grpc::served::RunClient;
+use multibeam_runs::read::RunResults;
+use multibeam_runs::status::fetch_current_status;
+use multibeam_support::notice::{Notice, Notices};
 
 use super::follow::follow_read_only;
 use super::last_json_line::LastJsonLine;

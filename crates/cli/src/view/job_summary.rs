@@ -4,7 +4,7 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use multibeam_runner::files::write_error;
+use multibeam_support::files::write_error;
 
 use crate::error::CliError;
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::CommandFactory as _;
 use multibeam::args::Cli;
-use multibeam_runner::runs::paste::{RunAt, format_command};
+use multibeam_runs::paste::{RunAt, format_command};
 
 use crate::common::{multibeam, run};
 

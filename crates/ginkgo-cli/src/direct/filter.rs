@@ -10,8 +10,8 @@ use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_model::secrets::{INHERITED_SECRETS, Redactor};
 use multibeam_redact::{MaskedValues, SecretCleaner};
-use multibeam_runner::Error;
-use multibeam_runner::files::{write_creating_dirs, write_error};
+use multibeam_support::error::Error;
+use multibeam_support::files::{write_creating_dirs, write_error};
 use multibeam_text::ci::escape_ci_commands;
 use multibeam_text::without_colours;
 

@@ -21,8 +21,8 @@ use multibeam_ginkgo::protocol::{
 use multibeam_ginkgo::render::ReportSource as _;
 use multibeam_ginkgo::report::GoTime;
 use multibeam_redact::SecretCleaner;
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::{Error, ErrorKind, clock};
+use multibeam_support::clock;
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_worker::{RpcConnection, StderrPipe};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe;

@@ -10,8 +10,8 @@ use multibeam_ginkgo::render::MemorySource;
 use multibeam_ginkgo::report::{FailedProcess, GoTime, SuiteHeader, SyntheticOutcome};
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_model::outcome::Verdict;
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::{Error, ErrorKind, clock};
+use multibeam_support::clock;
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_worker::shorten_crash_output;
 use tokio::net::unix::pipe;
 

@@ -10,9 +10,10 @@ use multibeam_html_report::input::Run;
 use multibeam_html_report::page::render_standalone;
 use multibeam_model::outcome::Verdict;
 use multibeam_run_format::layout::HTML_REPORT;
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::{read_limited, write_creating_dirs};
-use multibeam_runner::{Error, ErrorKind, Notices, clock};
+use multibeam_support::clock;
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
+use multibeam_support::files::{read_limited, write_creating_dirs};
+use multibeam_support::notice::Notices;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

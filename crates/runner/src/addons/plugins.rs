@@ -4,7 +4,6 @@
 mod execute;
 mod options;
 pub(crate) mod plan;
-pub(crate) mod records;
 pub(crate) mod stage;
 mod target;
 mod unpack;

@@ -15,7 +15,7 @@ mod write;
 pub use command_record::CommandRecorder;
 pub use cover_profiles::merge_coverage_profiles;
 pub(crate) use job::{ShardJob, env_digests, load_saved_durations};
-pub use merge::{Merge, is_merged};
+pub use merge::Merge;
 pub use multibeam_shards::merge::PER_ATTEMPT_FLAGS;
 pub use multibeam_shards::{Division, MAX_SHARDS, Shard};
 pub use settings::{ShardSettings, Sharding};

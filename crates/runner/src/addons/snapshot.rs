@@ -2,30 +2,29 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use futures::FutureExt as _;
 use futures::future::join_all;
 use jiff::Timestamp;
 use multibeam_kubernetes::Cluster;
-use multibeam_kubernetes::snapshot::{INDEX_FILE, JOURNAL_FILE, SnapshotSettings};
+use multibeam_kubernetes::snapshot::{INDEX_FILE, SnapshotSettings};
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_model::secrets::Redactor;
-use multibeam_run_format::layout::{RunDirectory, is_single_path_component};
-use multibeam_run_format::{RunJson, TargetJson};
+use multibeam_run_format::RunJson;
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_runs::request::kubeconfigs::NewKubeconfigs;
+use multibeam_runs::request::options::JournalAccess;
+use multibeam_runs::secrets::{decrypt_text, encrypt_text};
+use multibeam_runs::snapshots::SNAPSHOTS_DIR;
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::files::{MAX_TEXT, read_limited, write_error, write_json};
+use multibeam_support::notice::Notices;
 use serde::{Deserialize, Serialize};
 
 use crate::addons::plugins::plan::PluginPlan;
-use crate::run::new_kubeconfigs::NewKubeconfigs;
-use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::clusters::open_cluster;
 use crate::setup::suites::repo_list::busybox_image;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{MAX_TEXT, read_limited, write_error, write_json};
-use crate::support::notice::Notices;
-
-/// A run's snapshot directory, with a subdirectory for each cluster. No target can have this name.
-pub const SNAPSHOTS_DIR: &str = "_snapshot";
 
 /// The file in a run's `.multibeam` directory that says which snapshots to take when the run ends.
 const PLAN_FILE: &str = "snapshot.json";
@@ -35,17 +34,6 @@ const FORMAT: u32 = 1;
 
 /// How many of the items missing from a snapshot are listed to the user.
 const MAX_GAPS_SHOWN: usize = 5;
-
-/// How to get the journals of nodes whose kubelets do not serve them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum JournalAccess {
-    /// Omit these journals.
-    #[default]
-    KubeletOnly,
-    /// Read the journals from a privileged pod. The pod uses the given image, or else the suite's busybox image.
-    Pod(Option<String>),
-}
 
 /// The snapshots to take at the end of a run.
 #[derive(Debug, Serialize, Deserialize)]
@@ -62,23 +50,21 @@ pub(crate) struct SnapshotPlan {
     secrets: Vec<String>,
 }
 
-impl JournalAccess {
-    async fn snapshot_settings(
-        &self,
-        cluster: &Cluster,
-        since: Timestamp,
-        repo_list: Option<&str>,
-    ) -> SnapshotSettings {
-        let journal_image = match self {
-            Self::KubeletOnly => None,
-            Self::Pod(Some(image)) => Some(image.clone()),
-            Self::Pod(None) => Some(busybox_image(
-                cluster.identify().await.ok().and_then(|identity| identity.major_minor()),
-                repo_list,
-            )),
-        };
-        SnapshotSettings { since, journal_image, redactor: Redactor::default() }
-    }
+async fn snapshot_settings(
+    journals: &JournalAccess,
+    cluster: &Cluster,
+    since: Timestamp,
+    repo_list: Option<&str>,
+) -> SnapshotSettings {
+    let journal_image = match journals {
+        JournalAccess::KubeletOnly => None,
+        JournalAccess::Pod(Some(image)) => Some(image.clone()),
+        JournalAccess::Pod(None) => Some(busybox_image(
+            cluster.identify().await.ok().and_then(|identity| identity.major_minor()),
+            repo_list,
+        )),
+    };
+    SnapshotSettings { since, journal_image, redactor: Redactor::default() }
 }
 
 impl SnapshotPlan {
@@ -155,7 +141,7 @@ pub(crate) async fn take_planned_snapshots(
         if let Err(error) = multibeam_kubernetes::sweep(&cluster, None).await {
             notices.warn(format_args!("namespaces of this run may be left: {error}"));
         }
-        let settings = journals.snapshot_settings(&cluster, since, repo_list.as_deref()).await;
+        let settings = snapshot_settings(&journals, &cluster, since, repo_list.as_deref()).await;
         let settings = SnapshotSettings { redactor: redactor.clone(), ..settings };
         snapshot_cluster(&cluster, &directory.join(&spec.name), &settings, stop.clone(), notices)
             .await
@@ -187,7 +173,7 @@ pub async fn take_snapshots(
     let snapshots = clusters.iter().map(|cluster| async {
         let destination =
             if use_subdirs { directory.join(cluster.name()) } else { directory.to_owned() };
-        let settings = journals.snapshot_settings(cluster, since, None).await;
+        let settings = snapshot_settings(journals, cluster, since, None).await;
         snapshot_cluster(cluster, &destination, &settings, stop.clone(), notices).await
     });
     join_all(snapshots).await.into_iter().try_for_each(|result| result)?;
@@ -216,28 +202,4 @@ async fn snapshot_cluster(
         ));
     }
     Ok(())
-}
-
-/// The finished snapshots of a target's clusters, with their names.
-pub(crate) fn snapshots_of_target<'a>(
-    run: &Path,
-    target: &'a TargetJson,
-) -> Vec<(&'a str, PathBuf)> {
-    let names =
-        target.clusters.iter().map(String::as_str).filter(|name| is_single_path_component(name));
-    let snapshots = names.map(|name| (name, run.join(SNAPSHOTS_DIR).join(name)));
-    snapshots.filter(|(_, directory)| directory.join(INDEX_FILE).is_file()).collect()
-}
-
-/// The journals in a snapshot, with the names of their nodes.
-pub(crate) fn node_journals(snapshot: &Path) -> Vec<(String, PathBuf)> {
-    let nodes = fs::read_dir(snapshot.join("hosts")).into_iter().flatten().flatten();
-    let candidates = nodes.map(|node| {
-        (node.file_name().to_string_lossy().into_owned(), node.path().join(JOURNAL_FILE))
-    });
-    let mut existing = Vec::from_iter(
-        candidates.filter(|(_, file)| file.symlink_metadata().is_ok_and(|meta| meta.is_file())),
-    );
-    existing.sort();
-    existing
 }

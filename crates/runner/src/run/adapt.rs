@@ -3,15 +3,20 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use multibeam_coordinator::files::folder::SUITE_FILES_DIRECTORY;
+use multibeam_ginkgo::argv::given::last_flag_value;
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_kubernetes::pods::objects::docker_config_path;
+use multibeam_model::idle_waits;
+use multibeam_model::round::repeat_mode;
 use multibeam_model::run::{PodSpec, RunSpec};
-use multibeam_model::{idle_waits, round::repeat_mode};
+use multibeam_runs::report_dir::REPORT_DIR_FLAG;
+use multibeam_runs::request::options::{RunOptions, StoredProbeMode};
+use multibeam_support::error::Error;
 use multibeam_worker::discover::inspect_blocking;
 
-use super::options::{RunOptions, StoredProbeMode};
-use crate::services::pod_input_files;
-use crate::support::error::Error;
+use crate::engine::pod_input_files;
+use crate::setup::suites::query::suite_accepts_flag;
 
 /// Copies the options that affect the coordinator and the workers into the specification.
 pub(super) fn apply_options(options: &RunOptions, spec: &mut RunSpec) {
@@ -75,5 +80,25 @@ pub(super) fn pin_suite_digests(spec: &mut RunSpec) {
             inspection.ok().map(|inspection| inspection.digest)
         });
         target.suite_digest.clone_from(digest);
+    }
+}
+
+/// Passes `--report-dir` to each suite that knows this flag. Without `may_start`, no suite is started to find out.
+pub(crate) async fn pass_report_dir_to_suites(spec: &mut RunSpec, may_start: bool) {
+    let default_binary = PodSpec::default().suite;
+    let mut flag_support = std::collections::BTreeMap::new();
+    for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {
+        let binary = spec.pods.as_ref().map_or(&suite.binary, |pods| &pods.suite);
+        if last_flag_value(&suite.args, REPORT_DIR_FLAG).is_some() {
+            continue;
+        }
+        if !flag_support.contains_key(binary) {
+            let is_supported = *binary == default_binary
+                || may_start && suite_accepts_flag(Path::new(binary), REPORT_DIR_FLAG).await;
+            flag_support.insert(binary.clone(), is_supported);
+        }
+        if flag_support[binary] {
+            suite.args.insert(0, format!("--{REPORT_DIR_FLAG}={SUITE_FILES_DIRECTORY}"));
+        }
     }
 }

@@ -8,11 +8,11 @@ use multibeam_kubernetes::doctor::load::{NodeRequests, NodeSnapshot};
 use multibeam_model::ClusterId;
 use multibeam_model::load::{AUTO, Capacity, HostId, Load};
 use multibeam_model::run::{ClusterSpec, RunSpec};
+use multibeam_support::notice::Notices;
 use multibeam_text::{format_byte_size, join_with_and};
 use multibeam_worker::host_load::max_processes_per_worker;
 
 use crate::setup::run_file::clusters::open_cluster;
-use crate::support::notice::Notices;
 
 const _: () = assert!(AUTO == multibeam_runfile::AUTO_PROCESSES);
 

@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 
 use multibeam_model::run::RunSpec;
+use multibeam_runs::request::options::RunOptions;
+use multibeam_support::location::Location;
+use multibeam_support::notice::Notices;
 
 use super::given_flags::GivenFlags;
-use super::options::RunOptions;
 use crate::addons::plugins::PluginOptions;
 use crate::setup::run_file::clusters::ClusterSelection;
 use crate::setup::suites::selection::Selection;
-use crate::support::location::Location;
-use crate::support::notice::Notices;
 
 /// A builder for a run. No file is read and no option is checked until [`Run::start`] or [`Run::resolve`] is called.
 /// Both reject any option that cannot take effect.

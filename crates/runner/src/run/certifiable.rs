@@ -9,11 +9,9 @@ use multibeam_conformance::rules::{Status, check_release_qualifies};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::RunSpec;
 use multibeam_model::spec_text::collapse_white_space;
+use multibeam_runs::certification::{default_verification_request, required_test_lists};
+use multibeam_support::notice::Notices;
 use multibeam_text::sanitize_line;
-
-use crate::results::certification::default_verification_request;
-use crate::setup::suites::required::required_test_lists;
-use crate::support::notice::Notices;
 
 /// The maximum number of missing tests that a warning lists by name.
 const MAX_NAMED_TESTS: usize = 5;

@@ -1,17 +1,15 @@
 //! Checks a new run before it starts, and completes its specification.
 
 use futures::future::OptionFuture;
+use multibeam_runs::grpc::site;
+use multibeam_runs::triage::repeat;
+use multibeam_support::error::Error;
 
 use super::context::TargetContexts;
 use super::preflight;
 use super::resolve::ResolvedRun;
-use crate::addons::coverage::sources::AuditSources;
-use crate::addons::report_dir::ReportDir;
-use crate::addons::triage::repeat;
-use crate::services::embedded::StartKind;
-use crate::services::site;
+use crate::engine::embedded::StartKind;
 use crate::setup::run_file::origin::RunOrigin;
-use crate::support::error::Error;
 
 /// Runs the preflight checks of a new run, and completes its specification: the report directory, API coverage sources,
 /// the specs of a rerun, the seed, and `--repeat` rounds.
@@ -28,7 +26,7 @@ pub(super) async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
         }
         // The settings of a rerun on services are those of whoever has submitted the earlier run.
         let may_ask_suites = run.rerun.is_none() || run.location.endpoint.is_none();
-        ReportDir::pass_to_suites(spec, may_ask_suites).await;
+        super::adapt::pass_report_dir_to_suites(spec, may_ask_suites).await;
     }
     let is_local = run.location.endpoint.is_none();
     let notices = &run.notices;
@@ -40,8 +38,15 @@ pub(super) async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
         notices.note("`coverage` is not measured with --repeat");
     } else if let Some(coverage) = coverage {
         let is_attached = is_local || !run.is_detached;
-        run.coverage_sources =
-            Some(AuditSources::resolve(coverage, spec, is_attached, notices).await?);
+        run.coverage_sources = Some(
+            crate::addons::coverage::prepare::resolve_audit_sources(
+                coverage,
+                spec,
+                is_attached,
+                notices,
+            )
+            .await?,
+        );
     }
     let origin = run.run_file.as_ref().map_or(RunOrigin::EarlierRun, RunOrigin::RunFile);
     if let Some(rerun) = run.rerun.take() {

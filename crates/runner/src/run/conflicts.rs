@@ -2,11 +2,10 @@
 
 use multibeam_probe::Mode as ProbeMode;
 use multibeam_runfile::bounds::{MAX_ISOLATED_RETRY_SPECS, MAX_TARGETS};
+use multibeam_runs::grpc::limitations::ServiceLimitation;
+use multibeam_runs::request::options::{RunOptions, StoredProbeMode};
+use multibeam_support::error::Error;
 use multibeam_text::count;
-
-use super::options::{RunOptions, StoredProbeMode};
-use crate::services::limitations::ServiceLimitation;
-use crate::support::error::Error;
 
 /// The properties of a run that determine which options it accepts.
 #[derive(Clone, Copy, Debug, Default)]

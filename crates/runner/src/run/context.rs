@@ -6,11 +6,11 @@ use multibeam_kubernetes::components;
 use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
 use multibeam_run_format::context::{ClusterFacts, TargetContext};
 use multibeam_run_format::layout::RunDirectory;
+use multibeam_runs::files::write_target_context;
+use multibeam_support::error::Error;
 
-use crate::results::runs::files::write_target_context;
 use crate::setup::run_file::clusters::open_cluster;
 use crate::setup::run_file::load::LoadedRunFile;
-use crate::support::error::Error;
 
 /// The context of each target, with the name of its directory.
 #[derive(Debug, Default)]

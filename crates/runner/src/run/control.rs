@@ -1,10 +1,9 @@
 //! Lets a caller stop a run, cancel it, or stop following it (that is, stop receiving its events and waiting for its
 //! end).
 
+use multibeam_runs::grpc::served::{RunClient, user_name};
+use multibeam_support::error::{Error, ErrorKind};
 use tokio::sync::watch;
-
-use crate::services::served::{RunClient, user_name};
-use crate::support::error::{Error, ErrorKind};
 
 /// Asks a run to end, from any task. Requests take effect while the run's [`Handle`](super::Handle) is polled.
 #[derive(Clone, Debug, Default)]

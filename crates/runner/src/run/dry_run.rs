@@ -4,14 +4,12 @@
 //! `run --detach -- --ginkgo.dry-run` requests a dry run. Its files go into the cache directory, so that it is never
 //! mistaken for the newest run or used as timing history. Its JUnit file says `DryRun`, which `verify` rejects.
 
-use super::builder::{Run, RunSource};
-use crate::setup::suites::selection::Selection;
-use multibeam_ginkgo::argv::given::take_switch;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 
+use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::render::{console, junit};
 use multibeam_ginkgo::report::GoTime;
@@ -22,16 +20,18 @@ use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, REPORT_JSON, RunDirectory};
 use multibeam_run_format::run_json::{SpecsJson, SuiteJson};
 use multibeam_run_format::{RunJson, TargetJson};
+use multibeam_runs::report_file::ReportFile;
+use multibeam_runs::run_json::update_run_json;
+use multibeam_support::cache;
+use multibeam_support::clock::now_as_go_time;
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::files::{write_creating_dirs, write_file_with};
+use multibeam_support::notice::Notices;
 use multibeam_worker::agent::discover_suite;
 use multibeam_worker::suite::process::GuardProgram;
 
-use crate::results::runs::report_file::ReportFile;
-use crate::results::runs::run_json::update_run_json;
-use crate::setup::suites::cache;
-use crate::support::clock::now_as_go_time;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{write_creating_dirs, write_file_with};
-use crate::support::notice::Notices;
+use super::builder::{Run, RunSource};
+use crate::setup::suites::selection::Selection;
 
 /// Both spellings of Ginkgo's dry-run flag.
 pub const DRY_RUN_FLAGS: [&str; 2] = ["ginkgo.dry-run", "ginkgo.dryRun"];

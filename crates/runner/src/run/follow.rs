@@ -7,17 +7,17 @@ use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::watch_response::Update;
 use multibeam_proto::coordinator::v1::{WatchRequest, WatchResponse};
 use multibeam_rt::backoff::{Recover as _, Recovery};
+use multibeam_runs::grpc::connect;
+use multibeam_runs::grpc::served::RunClient;
+use multibeam_runs::status::fetch_current_status;
+use multibeam_support::error::{Error, ErrorKind};
+use multibeam_support::notice::Notices;
 use tokio::sync::watch;
 use tonic::{Code, Status, Streaming};
 
 use super::control::Control;
 use super::handle::{CallerChannel, Event, Handle};
-use crate::results::runs::status::fetch_current_status;
-use crate::services::connect;
-use crate::services::embedded::EmbeddedServices;
-use crate::services::served::RunClient;
-use crate::support::error::{Error, ErrorKind};
-use crate::support::notice::Notices;
+use crate::engine::embedded::EmbeddedServices;
 
 /// How long to wait for another coordinator to take over.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(120);

@@ -6,17 +6,17 @@ use std::path::{Path, PathBuf};
 
 use multibeam_model::run::RunSpec;
 use multibeam_model::secrets::{ENCRYPTED_PREFIX, mask_line};
-use serde::{Deserialize, Serialize};
+use multibeam_runs::request::FlagDigests;
+use multibeam_runs::secrets::{decrypt_text, encrypt_text};
+use multibeam_support::files::read_text;
+use multibeam_support::notice::Notices;
 use sha2::{Digest as _, Sha256};
 
 use super::builder::{Run, RunSource};
 use super::new_kubeconfigs::KubeconfigSource;
 use crate::addons::plugins::PluginOptions;
-use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::clusters::ClusterSelection;
 use crate::setup::suites::selection::Selection;
-use crate::support::files::read_text;
-use crate::support::notice::Notices;
 
 /// The name for the arguments after `--` in messages.
 const SUITE_ARGUMENTS_LABEL: &str = "the suite's arguments";
@@ -25,11 +25,6 @@ const SUITE_ARGUMENTS_LABEL: &str = "the suite's arguments";
 /// was given, but its value cannot be compared.
 #[derive(Clone, Default)]
 pub(super) struct GivenFlags(BTreeMap<&'static str, Vec<String>>);
-
-/// The SHA-256 of the values of each flag. If the values contain a secret, the digest is encrypted, so that the secret
-/// cannot be brute-forced.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct FlagDigests(BTreeMap<String, String>);
 
 impl GivenFlags {
     pub(super) fn from_run(run: &Run) -> Self {
@@ -194,12 +189,6 @@ impl GivenFlags {
 impl std::fmt::Debug for GivenFlags {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.0.keys()).finish()
-    }
-}
-
-impl FlagDigests {
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
     }
 }
 

@@ -9,10 +9,10 @@ use futures::{Stream, StreamExt as _};
 use multibeam_aggregator::render::SpecReportFeed;
 use multibeam_model::event;
 use multibeam_model::status::RunStatus;
+use multibeam_support::error::Error;
 use tokio::sync::mpsc;
 
 use super::control::Control;
-use crate::support::error::Error;
 
 /// An event in the life of a run.
 #[derive(Clone, Debug)]

@@ -23,15 +23,16 @@ use multibeam_model::spec_id::SpecId;
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_model::{ClusterId, ProcessId, SessionId, SpecIndex, SpecState, TargetId};
 use multibeam_run_format::problem::{Problem, ProblemKind};
+use multibeam_runs::triage::first_run::focus_on_specs;
+use multibeam_runs::triage::target_report::{ReportedSpec, TargetSpecReport};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_text::count;
 use multibeam_worker::agent::host::suite_working_dir;
 use multibeam_worker::discover::{DEFAULT_TIMEOUT, may_fail_in_test_main};
 use multibeam_worker::guard::clock::BootMillis;
 use multibeam_worker::suite::process::{GuardProgram, Launch, spawn};
 
-use super::follow_up::{FollowUpRun, focus_on_specs};
-use crate::addons::triage::target_report::{ReportedSpec, TargetSpecReport};
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use super::follow_up::FollowUpRun;
 
 /// Whether any of the run's suites has a `TestMain` that could fail.
 pub(super) async fn can_test_main_fail(spec: &RunSpec) -> bool {
@@ -59,24 +60,26 @@ pub(super) async fn find_failures(
     target_names: &BTreeSet<String>,
     record: &RunRecord,
 ) -> Result<Vec<Problem>, Error> {
-    let (kind, cause, dir_prefix) = if follow_up.first_run.summary.verdict == Some(Verdict::Passed)
-    {
-        (ProblemKind::MaskedByStop, "a stop", "after-stop")
-    } else {
-        (ProblemKind::MaskedByKnownFailure, "a known failure", "without-known")
-    };
+    let (kind, cause, dir_prefix) =
+        if follow_up.first_run.results.summary.verdict == Some(Verdict::Passed) {
+            (ProblemKind::MaskedByStop, "a stop", "after-stop")
+        } else {
+            (ProblemKind::MaskedByKnownFailure, "a known failure", "without-known")
+        };
     let new_problem = |target: &TargetSpec, detail: String| Problem {
         target: target.name.clone(),
         ..Problem::new(kind).with_subject(detail)
     };
     let mut problems = Vec::new();
     let mut recheck_targets = Vec::new();
-    for (id, target_summary) in (0..).map(TargetId).zip(&follow_up.first_run.summary.targets) {
-        let target = follow_up.target_spec(target_summary)?;
+    for (id, target_summary) in
+        (0..).map(TargetId).zip(&follow_up.first_run.results.summary.targets)
+    {
+        let target = follow_up.first_run.target_spec(target_summary)?;
         if !target_names.contains(&target.name) {
             continue;
         }
-        let target_report = TargetSpecReport::read(follow_up.first_run, target_summary)?;
+        let target_report = TargetSpecReport::read(follow_up.first_run.results, target_summary)?;
         let SpecsToRecheck { by_filter, inseparable } =
             SpecsToRecheck::find(&target_report, record);
         problems.extend(inseparable.into_iter().map(|text| Problem {
@@ -146,7 +149,7 @@ pub(super) async fn find_failures(
         recheck_targets.iter().zip(&results.summary.targets).zip(1..)
     {
         if target_summary.verdict != Some(Verdict::Passed) {
-            let dir = follow_up.keep_artifacts(
+            let dir = follow_up.first_run.keep_artifacts(
                 &results,
                 target_summary,
                 &format!("{dir_prefix}-{number}"),
@@ -276,7 +279,7 @@ async fn passes_without_tests(
     take_flag_values(&mut args, &["test.run", "report-dir"]);
     let kill_deadline = BootMillis::now().after(DEFAULT_TIMEOUT);
     let args = ["-test.run=^$", "-ginkgo.skip=."].map(str::to_owned).into_iter().chain(args);
-    let cluster = &follow_up.spec.clusters[target.clusters[0] as usize];
+    let cluster = &follow_up.first_run.spec.clusters[target.clusters[0] as usize];
     let mut launch = Launch::new(
         binary,
         &suite_working_dir(&target.suite, binary),

@@ -1,23 +1,20 @@
 //! Lets a resumed run reach its clusters through other kubeconfigs, as after a new login. A kubeconfig is accepted for
 //! a cluster if it leads to the UID that the run has recorded.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use multibeam_kubernetes::{Cluster, Timeouts};
 use multibeam_model::run::ClusterSpec;
 use multibeam_model::tested_clusters::TestedClusters;
 use multibeam_run_dir::RunDirOwner;
-use multibeam_run_format::layout::RunDirectory;
-use serde::{Deserialize, Serialize};
+use multibeam_runs::fetch::submitted_spec;
+use multibeam_runs::request::kubeconfigs::{NewKubeconfig, NewKubeconfigs};
+use multibeam_runs::stored::OfflineLedger;
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::notice::Notices;
 
-use super::request::RunRequest;
-use crate::results::runs::fetch::submitted_spec;
-use crate::results::runs::stored::OfflineLedger;
 use crate::setup::run_file::clusters::{ChosenCluster, ClusterSelection, resolve_cluster_flags};
 use crate::setup::suites::selection::kubeconfig_path;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::notice::Notices;
 
 /// Where a resume looks for new kubeconfigs.
 #[derive(Debug)]
@@ -28,93 +25,49 @@ pub(super) enum KubeconfigSource {
     Environment,
 }
 
-/// The kubeconfigs and contexts that replace those with which a run was started, by the name of the cluster.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct NewKubeconfigs(BTreeMap<String, NewKubeconfig>);
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-struct NewKubeconfig {
-    kubeconfig: String,
-    context: String,
-}
-
-impl NewKubeconfigs {
-    /// Gives the clusters of a stored run the kubeconfigs that a resume has chosen.
-    pub(crate) fn apply_stored<'a>(
-        directory: &RunDirectory,
-        clusters: impl IntoIterator<Item = &'a mut ClusterSpec>,
-    ) -> Result<(), Error> {
-        if let Some(request) = RunRequest::load(directory)? {
-            request.new_kubeconfigs.apply(clusters);
-        }
-        Ok(())
-    }
-
-    pub(super) fn apply<'a>(&self, clusters: impl IntoIterator<Item = &'a mut ClusterSpec>) {
-        for cluster in clusters {
-            if let Some(NewKubeconfig { kubeconfig, context }) = self.0.get(&cluster.name).cloned()
-            {
-                (cluster.kubeconfig, cluster.context) = (Some(kubeconfig), Some(context));
+/// Adds the kubeconfigs from `source` that lead to clusters of the run.
+pub(super) async fn update_kubeconfigs(
+    kubeconfigs: &mut NewKubeconfigs,
+    source: KubeconfigSource,
+    dir_lock: &RunDirOwner,
+    notices: &Notices,
+) -> Result<(), Error> {
+    let is_required = matches!(source, KubeconfigSource::Flags(_));
+    let selection = match source {
+        KubeconfigSource::Flags(selection) => selection,
+        KubeconfigSource::Environment => ClusterSelection::default(),
+    };
+    let update = async {
+        let (mut clusters, tested) = read_clusters(dir_lock, notices).await?;
+        kubeconfigs.apply(&mut clusters);
+        for candidates in candidates(&selection, &clusters)? {
+            let (name, chosen) = match match_first(candidates, &clusters, &tested, notices).await {
+                Err(_) if !is_required => continue,
+                found => found?,
+            };
+            let new = NewKubeconfig {
+                kubeconfig: kubeconfig_path(&chosen, None)?,
+                context: chosen.context,
+            };
+            if !clusters.iter().any(|cluster| is_used_by(cluster, &new.kubeconfig, &new.context)) {
+                notices.info(format_args!("cluster {name} is now reached with {}", new.kubeconfig));
+                kubeconfigs.0.insert(name, new);
             }
         }
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Adds the kubeconfigs from `source` that lead to clusters of the run.
-    pub(super) async fn update(
-        &mut self,
-        source: KubeconfigSource,
-        dir_lock: &RunDirOwner,
-        notices: &Notices,
-    ) -> Result<(), Error> {
-        let is_required = matches!(source, KubeconfigSource::Flags(_));
-        let selection = match source {
-            KubeconfigSource::Flags(selection) => selection,
-            KubeconfigSource::Environment => ClusterSelection::default(),
-        };
-        let update = async {
-            let (mut clusters, tested) = read_clusters(dir_lock, notices).await?;
-            self.apply(&mut clusters);
-            for candidates in candidates(&selection, &clusters)? {
-                let (name, chosen) =
-                    match match_first(candidates, &clusters, &tested, notices).await {
-                        Err(_) if !is_required => continue,
-                        found => found?,
-                    };
-                let new = NewKubeconfig {
-                    kubeconfig: kubeconfig_path(&chosen, None)?,
-                    context: chosen.context,
-                };
-                if !clusters
-                    .iter()
-                    .any(|cluster| is_used_by(cluster, &new.kubeconfig, &new.context))
-                {
-                    notices.info(format_args!(
-                        "cluster {name} is now reached with {}",
-                        new.kubeconfig
-                    ));
-                    self.0.insert(name, new);
-                }
-            }
-            Ok::<_, Error>(())
-        };
-        match update.await {
-            Err(error) if !is_required => tracing::debug!(%error, "the run keeps its kubeconfigs"),
-            Err(error) if error.kind() == ErrorKind::Input => {
-                let flag =
-                    if selection.kubeconfig.is_empty() { "--context" } else { "--kubeconfig" };
-                let message = format!("{flag} cannot change a run that has already started");
-                return Err(Error::input(message).hint(format!(
-                    "it can only give new credentials for the same cluster, but {error}"
-                )));
-            }
-            result => result?,
+        Ok::<_, Error>(())
+    };
+    match update.await {
+        Err(error) if !is_required => tracing::debug!(%error, "the run keeps its kubeconfigs"),
+        Err(error) if error.kind() == ErrorKind::Input => {
+            let flag = if selection.kubeconfig.is_empty() { "--context" } else { "--kubeconfig" };
+            let message = format!("{flag} cannot change a run that has already started");
+            return Err(Error::input(message).hint(format!(
+                "it can only give new credentials for the same cluster, but {error}"
+            )));
         }
-        Ok(())
+        result => result?,
     }
+    Ok(())
 }
 
 /// The clusters of a run as it was submitted, and the identities that they have had.

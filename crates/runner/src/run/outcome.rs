@@ -4,10 +4,9 @@ use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_run_format::{Conclusion, RunJson};
-
-use crate::results::page::HtmlReport;
-use crate::results::runs::conclusion::read_conclusion;
-use crate::support::error::Error;
+use multibeam_runs::conclusion::read_conclusion;
+use multibeam_runs::page::HtmlReport;
+use multibeam_support::error::Error;
 
 /// A run that was handed to another process.
 #[derive(Debug)]

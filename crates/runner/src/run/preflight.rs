@@ -9,6 +9,8 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_kubernetes::{ClusterAccess, Diagnosis, RunRequirements, Severity};
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_model::worker_options::run_as_ginkgo;
+use multibeam_support::error::Error;
+use multibeam_support::notice::{Notice, Notices};
 use multibeam_worker::agent::host::missing_programs;
 
 use super::adapt::{adapt_to_pods, pin_suite_digests};
@@ -20,8 +22,6 @@ use crate::setup::run_file::kubeconfigs;
 use crate::setup::run_file::origin::RunOrigin;
 use crate::setup::suites::discovery::discover_catalogs;
 use crate::setup::suites::releases::{suite_release_for_cluster, target_releases};
-use crate::support::error::Error;
-use crate::support::notice::{Notice, Notices};
 
 /// Checks a run that will execute in this process, and fills in its seed and its suite digests. `acts_as_ginkgo` is set
 /// for `multibeam ginkgo`, which stands in for the Ginkgo CLI.

@@ -6,23 +6,23 @@ use std::path::Path;
 use multibeam_model::run::RunSpec;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_run_dir::RunDirOwner;
+use multibeam_runs::access::{ensure_no_other_host_writes, take_over_run_directory};
+use multibeam_runs::find;
+use multibeam_runs::grpc::limitations::ServiceLimitation;
+use multibeam_runs::grpc::served::RunClient;
+use multibeam_runs::request::options::RunOptions;
+use multibeam_runs::request::{RunRequest, stored};
+use multibeam_runs::run_directory::DirectoryIdentity;
+use multibeam_support::clock::now;
+use multibeam_support::error::Error;
 
 use super::control::Control;
-use super::options::RunOptions;
-use super::request::RunRequest;
+use super::new_kubeconfigs::update_kubeconfigs;
 use super::resolve::ResolvedRun;
-use super::stored;
 use crate::addons::plugins::stage;
 use crate::addons::shards::ShardJob;
-use crate::results::runs::access::{ensure_no_other_host_writes, take_over_run_directory};
-use crate::results::runs::find;
-use crate::services::embedded::StartKind;
-use crate::services::limitations::ServiceLimitation;
-use crate::services::locked_run::LockedRun;
-use crate::services::run_directory::DirectoryIdentity;
-use crate::services::served::RunClient;
-use crate::support::clock::now;
-use crate::support::error::Error;
+use crate::engine::embedded::StartKind;
+use crate::engine::locked_run::LockedRun;
 
 /// Where a run is about to start.
 pub(super) enum PreparedRun {
@@ -75,7 +75,12 @@ pub(super) async fn prepare_run(
             );
             run.adopt_original_options(original, has_stored_options)?;
             if let Some(source) = source {
-                let update = run.request.new_kubeconfigs.update(source, &dir_lock, &run.notices);
+                let update = update_kubeconfigs(
+                    &mut run.request.new_kubeconfigs,
+                    source,
+                    &dir_lock,
+                    &run.notices,
+                );
                 control.unless_stopped(Box::pin(update)).await?;
             }
             run.request.save(&dir_lock)?;

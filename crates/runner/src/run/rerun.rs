@@ -14,15 +14,15 @@ use multibeam_model::spec_id::{NameSource, SpecId, SpecList};
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_reader::{IncompleteReason, Run, TargetRun, TargetRunStatus, Test, TestRole};
 use multibeam_run_format::problem::{Problem, ProblemKind};
+use multibeam_runs::earlier_run::focus_regex;
+use multibeam_runs::triage::classify::{RerunExpectations, describe_failed_specs};
+use multibeam_runs::triage::first_run::focus_on_specs;
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 use multibeam_text::count;
 
-use super::follow_up::focus_on_specs;
-use crate::addons::triage::classify::{RerunExpectations, describe_failed_specs};
-use crate::results::runs::earlier_run::focus_regex;
 use crate::setup::run_file::origin::RunOrigin;
 use crate::setup::suites::discovery::discover_catalogs;
-use crate::support::error::Error;
-use crate::support::notice::Notices;
 
 /// The specs and problems that an earlier run left unresolved.
 #[derive(Debug)]

@@ -5,43 +5,42 @@ use std::path::Path;
 
 use multibeam_model::idle_waits;
 use multibeam_model::run::{DisruptiveSpecs, RunSpec};
+use multibeam_runs::coverage::sources::AuditSources;
+use multibeam_runs::find::{has_results_without_ledger, was_created_here};
+use multibeam_runs::grpc::limitations::ServiceLimitation;
+use multibeam_runs::report_dir::ReportDir;
+use multibeam_runs::request::RunRequest;
+use multibeam_runs::request::options::RunOptions;
+use multibeam_runs::secrets::decrypt_secrets;
+use multibeam_runs::{earlier_run, past, scrub};
+use multibeam_support::clock::now;
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::location::Location;
+use multibeam_support::notice::Notices;
 use multibeam_text::join_with_and;
 
 use super::builder::{Run, RunSource};
-use super::conflicts::{self, RunProperties};
+use super::conflicts::RunProperties;
 use super::context::TargetContexts;
 use super::given_flags::GivenFlags;
-use super::options::RunOptions;
-use super::request::RunRequest;
 use super::rerun::Rerun;
 use super::startup::{RunStartup, expected_targets_record};
-use super::{adapt, dry_run};
-use crate::addons::coverage::sources::AuditSources;
+use super::{adapt, conflicts, dry_run};
 use crate::addons::plugins::PluginOptions;
 use crate::addons::plugins::plan::PluginPlan;
-use crate::addons::report_dir::ReportDir;
 use crate::addons::shards::changing_names::ChangingSpecNames;
-use crate::addons::shards::{ShardSettings, env_digests};
+use crate::addons::shards::{ShardSettings, Sharding, env_digests};
 use crate::addons::snapshot::SnapshotPlan;
-use crate::results::runs::find::{has_results_without_ledger, was_created_here};
-use crate::results::runs::{earlier_run, past, scrub};
-use crate::services::embedded::StartKind;
-use crate::services::limitations::ServiceLimitation;
-use crate::services::secrets::decrypt_secrets;
+use crate::engine::embedded::StartKind;
 use crate::setup::run_file::clusters::{
     announce_inherited_context, pin_contexts, require_lasting_default_kubeconfig,
     require_lasting_kubeconfig,
 };
 use crate::setup::run_file::disk::PathChecks;
-use crate::setup::run_file::load::load_run_file;
-use crate::setup::run_file::load::{LoadedRunFile, load_single_target};
+use crate::setup::run_file::load::{LoadedRunFile, load_run_file, load_single_target};
 use crate::setup::run_file::single_target::SingleTarget;
-use crate::setup::suites::selection::{self, RunFilePurpose, Selection};
-use crate::setup::suites::{releases, repo_list};
-use crate::support::clock::now;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::location::Location;
-use crate::support::notice::Notices;
+use crate::setup::suites::selection::{RunFilePurpose, Selection};
+use crate::setup::suites::{releases, repo_list, selection};
 
 /// A run whose run file or flags have been read, and that is ready to be checked and started.
 #[derive(Debug)]
@@ -132,8 +131,10 @@ pub(super) async fn resolve(
         }
     };
     let shard_settings = match run.source {
-        RunSource::FileOrFlags(..) | RunSource::Spec(_) => options.sharding().read(&run.notices)?,
-        RunSource::FailuresOf { .. } => options.sharding().read_ignoring_env(&run.notices)?,
+        RunSource::FileOrFlags(..) | RunSource::Spec(_) => {
+            Sharding::from(&options).read(&run.notices)?
+        }
+        RunSource::FailuresOf { .. } => Sharding::from(&options).read_ignoring_env(&run.notices)?,
         RunSource::Retries(_) | RunSource::Resume { .. } => {
             ShardSettings { shard: options.shard, ..ShardSettings::default() }
         }
@@ -255,7 +256,7 @@ impl Run {
         if let Some(rounds) = options.repeat {
             self.notices.note(format_args!("this is one of the {rounds} rounds of `repeat`"));
         }
-        Ok((run_file, options.sharding().read(&self.notices)?))
+        Ok((run_file, Sharding::from(&options).read(&self.notices)?))
     }
 
     /// Reads the run file, or one of its targets. Without a file, generates one from the selection.

@@ -6,19 +6,19 @@ use multibeam_model::status::RunStatus;
 use multibeam_run_dir::{Activity, FinishingStep, Phase, RunDirOwner};
 use multibeam_run_format::RunJson;
 use multibeam_run_format::layout::RunDirectory;
+use multibeam_runs::fetch::{FetchError, RunSummaries, fetch_into_run_dir};
+use multibeam_runs::grpc::served::RunClient;
+use multibeam_runs::history::LocalHistory;
+use multibeam_runs::run_directory::enter_phase;
+use multibeam_runs::run_json::compose_run_summary;
+use multibeam_runs::{files, timeline};
+use multibeam_support::error::{Error, ErrorKind};
 
 use super::handle::CallerChannel;
 use super::resolve::ResolvedRun;
 use crate::addons::coverage::spool::AuditSpool;
 use crate::addons::snapshot;
-use crate::results::history::LocalHistory;
-use crate::results::runs::fetch::{FetchError, RunSummaries, fetch_into_run_dir};
-use crate::results::runs::run_json::compose_run_summary;
-use crate::results::runs::{files, timeline};
-use crate::services::embedded::EmbeddedServices;
-use crate::services::run_directory::enter_phase;
-use crate::services::served::RunClient;
-use crate::support::error::{Error, ErrorKind};
+use crate::engine::embedded::EmbeddedServices;
 
 /// The time limit for writing partial results after an error.
 const SALVAGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -104,7 +104,7 @@ pub(super) async fn collect_results(
     }
     let spool = std::mem::take(&mut started.audit_spool);
     spool.close(status.verdict.is_some(), caller.control.next_request(), notices).await;
-    crate::addons::coverage::collect::collect_api_coverage(&path, notices);
+    multibeam_runs::coverage::collect::collect_api_coverage(&path, notices);
     // This does nothing for a run with plugins, whose snapshots are taken after the plugins have finished.
     snapshot::take_planned_snapshots(
         &started.directory,

@@ -7,19 +7,20 @@ use multibeam_model::run::TargetSpec;
 use multibeam_reader::own;
 use multibeam_run_format::expected::{ExpectedResults, MatrixScope};
 use multibeam_runfile::DEFAULT_RUN_NAME;
+use multibeam_runs::request::RunRequest;
+use multibeam_runs::request::options::RunOptions;
+use multibeam_runs::{expected_results, past};
 use multibeam_shards::SHARD_LABEL;
+use multibeam_support::error::{Error, ErrorKind};
 
 use super::builder::{Run, RunSource};
 use super::control::Control;
 use super::given_flags::GivenFlags;
-use super::options::RunOptions;
-use super::request::RunRequest;
-use crate::results::runs::{expected_results, past};
-use crate::services::locked_run::LockedRun;
+use crate::addons::shards::Sharding;
+use crate::engine::locked_run::LockedRun;
 use crate::setup::run_file::generated::target_name_for_binary;
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::setup::suites::selection::Selection;
-use crate::support::error::{Error, ErrorKind};
 
 /// The state of a starting run: the handle for stopping it, and the lock on its directory once the directory exists.
 #[derive(Debug, Default)]
@@ -57,7 +58,7 @@ impl RunStartup {
         if targets.is_empty() {
             return Ok(());
         }
-        let options = RunOptions { shard: options.sharding().shard(), ..options.clone() };
+        let options = RunOptions { shard: Sharding::from(options).shard(), ..options.clone() };
         for target in &mut targets {
             target
                 .labels
@@ -149,6 +150,6 @@ pub(super) fn expected_targets_record(
     let file = file.filter(|_| matches!(run.source, RunSource::FileOrFlags(Some(_), _)));
     Some(ExpectedResults {
         name: Some(name.to_owned()),
-        ..expected_results::new_record(scope, targets, file)
+        ..expected_results::new_record(scope, targets, file.map(LoadedRunFile::outline))
     })
 }

@@ -29,6 +29,18 @@ use multibeam_run_format::RunJson;
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_run_format::problem::ProblemKind;
 use multibeam_run_format::status::status_from_run_json;
+use multibeam_runs::checksums::{clear_checksums_and_error_marker, write_with_checksum};
+use multibeam_runs::grpc::served::RunClient;
+use multibeam_runs::history::LocalHistory;
+use multibeam_runs::paste::{RunAt, format_command};
+use multibeam_runs::run_directory::enter_phase;
+use multibeam_runs::triage::triage_file;
+use multibeam_runs::write::{ResultsWriter, lock_output_dir};
+use multibeam_runs::{expected_results, fetch, find, page, run_json};
+use multibeam_support::clock::now;
+use multibeam_support::error::{Error, ErrorKind, combine_results};
+use multibeam_support::location::Location;
+use multibeam_support::notice::Notices;
 
 use super::builder::Run;
 use super::check::check_run;
@@ -45,21 +57,9 @@ use super::{dry_run, follow, masked_failures};
 use crate::addons::coverage::spool::AuditSpool;
 use crate::addons::plugins::stage::PluginStage;
 use crate::addons::snapshot;
-use crate::addons::triage::triage_file;
-use crate::results::history::LocalHistory;
-use crate::results::page;
-use crate::results::runs::checksums::{clear_checksums_and_error_marker, write_with_checksum};
-use crate::results::runs::paste::{RunAt, format_command};
-use crate::results::runs::write::{ResultsWriter, lock_output_dir};
-use crate::results::runs::{expected_results, fetch, find, run_json};
-use crate::services::embedded::{self, EmbeddedServices, StartKind};
-use crate::services::locked_run::LockedRun;
-use crate::services::run_directory::enter_phase;
-use crate::services::served::RunClient;
-use crate::support::clock::now;
-use crate::support::error::{Error, ErrorKind, combine_results};
-use crate::support::location::Location;
-use crate::support::notice::Notices;
+use crate::engine::embedded;
+use crate::engine::embedded::{EmbeddedServices, StartKind};
+use crate::engine::locked_run::LockedRun;
 
 impl Run {
     /// Starts the run.

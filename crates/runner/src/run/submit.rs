@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use multibeam_proto::STANDBY_METADATA_KEY;
 use multibeam_proto::coordinator::v1::SubmitRequest;
+use multibeam_runs::grpc::connect::find_active_coordinator;
+use multibeam_runs::grpc::served::RunClient;
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 use tonic::Status;
-
-use crate::services::connect::find_active_coordinator;
-use crate::services::served::RunClient;
-use crate::support::error::Error;
-use crate::support::notice::Notices;
 
 /// If a coordinator takes longer than this to accept a run, the user is told why.
 const WAIT_NOTICE_DELAY: Duration = Duration::from_secs(2);

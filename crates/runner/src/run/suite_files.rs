@@ -17,12 +17,11 @@ use multibeam_reader::RunResults;
 use multibeam_reader::own::has_run_json;
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_run_format::run_json::timestamp_from_go;
+use multibeam_runs::triage::target_report::TargetSpecReport;
+use multibeam_support::error::Error;
+use multibeam_support::files::{read_limited, write_file};
+use multibeam_support::notice::Notices;
 use multibeam_worker::agent::host::suite_working_dir;
-
-use crate::addons::triage::target_report::TargetSpecReport;
-use crate::support::error::Error;
-use crate::support::files::{read_limited, write_file};
-use crate::support::notice::Notices;
 
 /// The limit on directory entries, which are scanned breadth-first.
 const MAX_SCANNED_ENTRIES: usize = 20_000;

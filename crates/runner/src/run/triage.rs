@@ -10,30 +10,30 @@ use multibeam_run_dir::{FinishingStep, RunDirOwner};
 use multibeam_run_format::problem::{Problem, ProblemKind};
 use multibeam_run_format::triage::UncheckedSkips;
 use multibeam_run_format::{Conclusion, RunJson};
+use multibeam_runs::checksums::clear_checksums_and_error_marker;
+use multibeam_runs::conclusion::update_triage_file;
+use multibeam_runs::grpc::served::RunClient;
+use multibeam_runs::paste::RunAt;
+use multibeam_runs::request::RunRequest;
+use multibeam_runs::run_directory::enter_phase;
+use multibeam_runs::secrets::decrypt_secrets;
+use multibeam_runs::stored::OfflineLedger;
+use multibeam_runs::triage::classify::{requests_certification, triage_results};
+use multibeam_runs::triage::retry_plan::has_retryable_failures;
+use multibeam_runs::triage::service_retries::ServiceRetries;
+use multibeam_runs::triage::triage_file;
+use multibeam_runs::{fetch, page};
+use multibeam_support::error::Error;
 
-use super::confirm_failures::{has_retryable_failures, retry_failed_specs};
 use super::conflicts::certified_run_with_notes_error;
 use super::control::Control;
-use super::follow_up::FollowUpRun;
+use super::follow_up::{FollowUpRun, retry_failed_specs};
 use super::masked_failures;
 use super::outcome::Outcome;
-use super::request::RunRequest;
 use super::resolve::ResolvedRun;
-use super::service_retries::ServiceRetries;
+use super::service_retries;
 use super::started::EndedRun;
-use crate::addons::triage::classify::{requests_certification, triage_results};
-use crate::addons::triage::triage_file;
-use crate::results::page;
-use crate::results::runs::checksums::clear_checksums_and_error_marker;
-use crate::results::runs::conclusion::update_triage_file;
-use crate::results::runs::fetch;
-use crate::results::runs::paste::RunAt;
-use crate::results::runs::stored::OfflineLedger;
-use crate::services::embedded::StartKind;
-use crate::services::run_directory::enter_phase;
-use crate::services::secrets::decrypt_secrets;
-use crate::services::served::RunClient;
-use crate::support::error::Error;
+use crate::engine::embedded::StartKind;
 
 /// Compares the results with the known failures, and writes `triage.json`, which helps decide whether the CI job
 /// passes. If the job would pass despite a known failure or an earlier stop, first reruns some specs to check that
@@ -163,7 +163,7 @@ pub(super) async fn confirm_failures(
                 first_run: &results,
                 request: request.unwrap_or(&run.request),
             };
-            retries.start_and_wait(control, notices).await?;
+            service_retries::start_and_wait(&retries, control, notices).await?;
             let dir_lock = run.lock_output_dir(directory, control).await?;
             triage.isolated_retries = retries.fetch_tallies(notices).await?;
             dir_lock

@@ -6,19 +6,18 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_images::{SuiteSource, repo_list_for_mirror, upstream_release};
 use multibeam_kubernetes::{Cluster, Finding, RunRequirements, Severity, diagnose};
 use multibeam_model::run::SuiteSpec;
+use multibeam_runs::certification::required_test_lists;
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
+use multibeam_text::version::ClusterVersion;
 use multibeam_worker::agent::TargetSetup;
 use tokio::sync::Mutex;
 
 use super::certifiable::certification_gaps;
-use multibeam_text::version::ClusterVersion;
-
 use crate::setup::run_file::spec::IMAGE_SUITE_PATH;
 use crate::setup::suites::images::{fetch_suite, needs_network_hint, suite_source};
 use crate::setup::suites::release_choice::choose_suite_release;
 use crate::setup::suites::releases::set_suite_paths;
-use crate::setup::suites::required::required_test_lists;
-use crate::support::error::Error;
-use crate::support::notice::Notices;
 
 /// The cluster checks that detect other runs. They are ignored, because a second worker of the same run would trigger
 /// them, and a Lease in the cluster already excludes other runs.

@@ -20,6 +20,8 @@ use multibeam_kubernetes::{
     diagnose,
 };
 use multibeam_probe::{Observations, dns_domain, newest_agnhost_image};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::notice::Notices;
 use multibeam_text::count;
 use multibeam_worker::agent::{host, user_node_flags};
 use tokio::sync::watch;
@@ -30,8 +32,6 @@ use crate::setup::run_file::load::LoadedRunFile;
 use crate::setup::suites::pulls;
 use crate::setup::suites::releases::{suite_release_for_cluster, target_releases};
 use crate::setup::suites::required::release_too_old_finding;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::notice::Notices;
 
 /// The intended total duration of a probe. The checks themselves may exceed it. Only the final wait for the probe's
 /// namespaces to be deleted is shortened to fit.

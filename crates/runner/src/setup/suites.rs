@@ -1,7 +1,6 @@
 //! Selects and fetches test suites, and lists their specs and images.
 
 pub mod arguments;
-pub mod cache;
 pub mod conformance;
 pub mod discovery;
 pub mod images;

@@ -9,8 +9,8 @@ use jiff::Timestamp;
 use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::pki::{self, AUTHORITY_CERTIFICATE, AUTHORITY_KEY};
 use multibeam_rt::tls::{Credentials, PemFiles};
-use multibeam_runner::error::OrFailWithSource as _;
-use multibeam_runner::{Error, ErrorKind, Notices};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::notice::Notices;
 
 /// A certificate that expires within this time is renewed, well before its expiry would stop the services.
 const RENEWAL_WINDOW: Duration = Duration::from_secs(180 * 24 * 3600);
@@ -92,7 +92,7 @@ impl<'a> DeploymentCa<'a> {
 fn remove_if_exists(path: &Path) -> Result<(), Error> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(multibeam_runner::files::write_error(path, error))
+            Err(multibeam_support::files::write_error(path, error))
         }
         _ => Ok(()),
     }

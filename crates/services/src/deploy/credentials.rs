@@ -4,7 +4,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use jiff::{SignedDuration, Timestamp};
 use multibeam_kubernetes::kubeconfig::for_pod::LONG_LIVED_TOKEN_HINT;
-use multibeam_runner::{Error, Notices};
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 use serde_json::Value;
 
 /// Credentials that expire within this time get a warning.

@@ -3,7 +3,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use multibeam_runner::services::site::CLUSTER_LABEL;
+use multibeam_runs::grpc::site::CLUSTER_LABEL;
 use serde_json::{Map, Value, json};
 
 use crate::deploy::plan::{CronJobSettings, Worker};

@@ -8,15 +8,17 @@ use std::path::{Path, PathBuf};
 
 use multibeam_files::OutputDir;
 use multibeam_rt::identity::Role;
-use multibeam_runner::files::{read_text, write_error, write_file};
-use multibeam_runner::services::site::{
+use multibeam_runs::grpc::site::{
     CLUSTER_LABEL, COORDINATOR_HOST, DEFAULT_USER, ENDPOINT_FILE, NAMESPACE_FILE, PKI_DIR,
     SERVER_CERT_NAME,
 };
-use multibeam_runner::{Error, ErrorKind, Notices};
+use multibeam_support::error::{Error, ErrorKind};
+use multibeam_support::files::{read_text, write_error, write_file};
+use multibeam_support::notice::Notices;
 
 use crate::deploy::certificates::DeploymentCa;
-use crate::deploy::manifests::{self, NAMESPACE, WORKER_IMAGE, WORKER_TAG, secret};
+use crate::deploy::manifests;
+use crate::deploy::manifests::{NAMESPACE, WORKER_IMAGE, WORKER_TAG, secret};
 use crate::deploy::plan::{DeployOptions, Plan, RUN_FILE};
 
 const GENERATED: &str = "generated";

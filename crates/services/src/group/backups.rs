@@ -15,8 +15,8 @@ use multibeam_proto::backups::{
     DescribeRequest, Description, RestoreRequest, SaveRequest, SaveResponse,
 };
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_runner::notice::Notice;
-use multibeam_runner::{Error, Notices};
+use multibeam_support::error::Error;
+use multibeam_support::notice::{Notice, Notices};
 use multibeam_text::format_byte_size;
 use tokio::time::timeout;
 use tonic::{Code, Response, Status, Streaming};

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::{Error, ErrorKind};
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use reqwest::header::{HeaderName, LOCATION};
 use reqwest::redirect::Policy;
 use reqwest::{Client, ClientBuilder, RequestBuilder, Response};

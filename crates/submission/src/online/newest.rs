@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use http_body_util::{BodyExt as _, Limited};
 use multibeam_conformance::MinorRelease;
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::{Error, ErrorKind};
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use reqwest::{Body, Client};
 
 use super::client::{URL_TIMEOUT, http_client_builder, send_following_redirects};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use multibeam_conformance::{LinkResponses, UrlAnswer};
-use multibeam_runner::Error;
+use multibeam_support::error::Error;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use reqwest::{Client, header};
 

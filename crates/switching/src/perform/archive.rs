@@ -9,8 +9,8 @@ use multibeam_reader::sonobuoy_results;
 use multibeam_run_format::export::sonobuoy::{
     CLUSTER_HEALTH_PATH, INFO_PATH, RESULTS_FILE, SonobuoyItem,
 };
-use multibeam_runner::Error;
-use multibeam_runner::files::{for_each_archive_file, write_creating_dirs};
+use multibeam_support::error::Error;
+use multibeam_support::files::{for_each_archive_file, write_creating_dirs};
 use serde_json::Value;
 
 /// The limit on the total size of an archive's summary files.

@@ -7,7 +7,8 @@ use std::process::Stdio;
 
 use multibeam_files::BROKEN_PIPE_EXIT_STATUS;
 use multibeam_kubernetes::host::Executable;
-use multibeam_runner::{Error, Notices};
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 use multibeam_text::ci::escape_ci_commands;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{Signal, kill};

@@ -6,7 +6,9 @@ use std::time::Duration;
 use multibeam_kubernetes::pods::ManagedNamespace;
 use multibeam_kubernetes::{Cluster, ClusterError};
 use multibeam_run_format::layout::is_single_path_component;
-use multibeam_runner::{Error, Notices, dry_runs_dir};
+use multibeam_runner::dry_runs_dir;
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 use multibeam_text::join_with_and;
 use tokio::time::{Instant, sleep};
 

@@ -6,12 +6,14 @@ use std::io::{self, Write};
 
 use multibeam_images::{default_repo_list, upstream_release};
 use multibeam_kubernetes::{Cluster, Timeouts};
-use multibeam_runner::files::{write_error, write_file};
-use multibeam_runner::suites::cache;
 use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
-use multibeam_runner::{Error, Notices};
+use multibeam_support::cache;
+use multibeam_support::error::Error;
+use multibeam_support::files::{write_error, write_file};
+use multibeam_support::notice::Notices;
 
-use super::child_process::{self, echo_and_run, echo_command, print_escaped};
+use super::child_process;
+use super::child_process::{echo_and_run, echo_command, print_escaped};
 use super::current_run::{cluster_access, cluster_error};
 use crate::native::NativeCommand;
 use crate::request::{CurrentRunScope, ImagesTask};

@@ -4,10 +4,10 @@ use std::io::Write as _;
 
 use multibeam_images::download_small_file;
 use multibeam_images::{ImageError, SuiteSource, upstream_release};
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::{MAX_TEXT, write_error};
 use multibeam_runner::suites::images::{fetch_suite, suite_source};
-use multibeam_runner::{Error, ErrorKind, Notices};
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
+use multibeam_support::files::{MAX_TEXT, write_error};
+use multibeam_support::notice::Notices;
 use multibeam_text::ShownUrl;
 use tempfile::NamedTempFile;
 

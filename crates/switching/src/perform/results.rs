@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::io::{self, Write};
 
 use multibeam_run_format::export::sonobuoy::{CLUSTER_HEALTH_PATH, SonobuoyItem};
-use multibeam_runner::Error;
+use multibeam_support::error::Error;
 use multibeam_text::{sanitize_line, sanitize_lines};
 use serde_json::Value;
 

@@ -10,14 +10,16 @@ use multibeam_kubernetes::kubeconfig::resolve_context;
 use multibeam_reader::{Outcome, RunResults, TestRole};
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, RunDirectory};
 use multibeam_run_format::plugins::LOGS;
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::{read_text, write_creating_dirs, write_error, write_file};
-use multibeam_runner::runs::conclusion::read_conclusion;
-use multibeam_runner::{Error, ErrorKind, Notices, dry_runs_dir};
+use multibeam_runner::dry_runs_dir;
+use multibeam_runs::conclusion::read_conclusion;
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
+use multibeam_support::files::{read_text, write_creating_dirs, write_error, write_file};
+use multibeam_support::notice::Notices;
 use multibeam_text::{sanitize_line, sanitize_lines};
 
 use super::archive::unpack;
-use super::child_process::{self, echo_command, print_escaped};
+use super::child_process;
+use super::child_process::{echo_command, print_escaped};
 use super::current_run::{
     CurrentRun, CurrentRunLink, NO_SYSTEMD_LOGS_MARKER, cluster_access, cluster_error, connect,
     ensure_archive,

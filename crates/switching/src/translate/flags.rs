@@ -3,7 +3,7 @@
 //!
 //! A translator consumes the flags that it understands. Any flag that remains is rejected.
 
-use multibeam_runner::Error;
+use multibeam_support::error::Error;
 use multibeam_text::join_with_and;
 
 /// The flag syntax of a tool.

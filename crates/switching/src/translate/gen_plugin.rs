@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use multibeam_kubernetes::plugins::{PluginDefinition, default_pod_spec};
-use multibeam_runner::error::OrFail as _;
-use multibeam_runner::{Error, ErrorKind};
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use serde_json::{Value, json};
 
 use super::flags::{Flags, invalid_value};

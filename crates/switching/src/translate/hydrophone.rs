@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use multibeam_runner::Mode;
 use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
-use multibeam_runner::{Error, Mode};
+use multibeam_support::error::Error;
 use serde_json::Value;
 
 use super::e2e::{DRY_RUN, E2eSettings, FOCUS, PARALLEL, SKIP, parse_conformance_image};

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use multibeam_images::default_repo_list;
-use multibeam_runner::Error;
 use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
+use multibeam_support::error::Error;
 
 use super::flags::{Flags, Syntax, invalid_value, unsupported};
 use super::gen_plugin;

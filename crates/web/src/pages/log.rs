@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use multibeam_html::{Markup, State, card, escape_unprintable, html};
-use multibeam_runner::runs::log::{INDENT, parse_header_state};
+use multibeam_runs::log::{INDENT, parse_header_state};
 use multibeam_text::{count, fit_to_width, without_colours};
 
 use super::addresses::PageUrls;

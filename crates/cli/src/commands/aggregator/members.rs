@@ -1,8 +1,8 @@
 //! `multibeam aggregator list`, `add`, and `remove`: manage the members of the aggregators' Raft group.
 
 use multibeam_rt::identity::Role;
-use multibeam_runner::services::clusters::count_workers;
-use multibeam_runner::services::site;
+use multibeam_runs::grpc::clusters::count_workers;
+use multibeam_runs::grpc::site;
 use multibeam_services::group::{AggregatorGroup, no_leader_error};
 
 use crate::args::GroupLocation;

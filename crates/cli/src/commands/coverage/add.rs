@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use multibeam_coverage::{AuditLogSet, ImportSummary, Store, StoreError};
-use multibeam_runner::coverage::description;
-use multibeam_runner::coverage::store::{count_of, warn_about_unreadable_input};
-use multibeam_runner::files::write_error;
+use multibeam_runs::coverage::openapi;
+use multibeam_runs::coverage::store::{count_of, warn_about_unreadable_input};
+use multibeam_support::files::write_error;
 use multibeam_text::shell;
 use serde_json::json;
 
@@ -150,7 +150,7 @@ fn resolve_stdin(path: &Path) -> &Path {
 }
 
 fn add_openapi(store: &mut Store, args: &AddArgs, file: &Path) -> Result<(), CliError> {
-    let openapi = description::read(resolve_stdin(file))?;
+    let openapi = openapi::read(resolve_stdin(file))?;
     let with_context = |error: CliError| error.context(format!("in {}", file.display()));
     let release = args.release.or(openapi.release).ok_or_else(|| {
         with_context(

@@ -6,7 +6,7 @@ use std::path::Path;
 use multibeam_coverage::Store;
 use multibeam_coverage::answers::{OperationCoverage, gate_failures, new_operations};
 use multibeam_coverage::operations::{all_built_in, parse_operation_names};
-use multibeam_runner::files::read_text;
+use multibeam_support::files::read_text;
 
 use super::output::{note_missing_data, versioned_json};
 use crate::args::{GateArgs, GateFormat};

@@ -3,10 +3,11 @@
 use std::net::SocketAddr;
 
 use multibeam_rt::drain::Signals;
-use multibeam_runner::blocking::block_on;
 use multibeam_runner::coverage::webhook::Webhook;
-use multibeam_runner::services::connect::load_security;
-use multibeam_runner::{Error, Tls};
+use multibeam_runs::grpc::connect::load_security;
+use multibeam_support::blocking::block_on;
+use multibeam_support::error::Error;
+use multibeam_support::location::Tls;
 
 use crate::args::WebhookArgs;
 use crate::error::{CliError, Exit, OrExitStatus as _};

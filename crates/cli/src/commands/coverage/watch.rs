@@ -6,7 +6,7 @@ use std::path::Path;
 use multibeam_coverage::live::{CoverageUpdate, LiveCoverage};
 use multibeam_coverage::{Store, StoreError};
 use multibeam_files::BlockingWriter;
-use multibeam_runner::coverage::store::count_of;
+use multibeam_runs::coverage::store::count_of;
 use multibeam_text::ci::CiEscapingWriter;
 
 use super::listen::receive_audit_events;

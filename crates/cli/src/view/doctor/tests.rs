@@ -31,7 +31,7 @@ fn sample_reports() -> Vec<ClusterCheckReport> {
     vec![
         cluster("east", Ok(diagnosis(findings))),
         cluster("west", Ok(diagnosis(vec![]))),
-        cluster("north", Err(multibeam_runner::Error::environment("connection refused"))),
+        cluster("north", Err(multibeam_support::error::Error::environment("connection refused"))),
     ]
 }
 

@@ -6,16 +6,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::addons::coverage::webhook::Webhook;
 use http::StatusCode;
 use multibeam_rt::tls::Security;
+use multibeam_runs::coverage::sources::AuditSources;
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::sources::AuditSources;
-use crate::support::error::Error;
-use crate::support::notice::Notices;
+use crate::addons::coverage::webhook::Webhook;
 
 /// By default, API servers send a batch when it has this many events. A shorter batch means that their buffer is empty.
 const FULL_BATCH_SIZE: usize = 400;

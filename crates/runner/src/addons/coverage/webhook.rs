@@ -19,6 +19,7 @@ use hyper_util::server::conn::auto;
 use multibeam_coverage::events::redact_to_log_lines;
 use multibeam_rt::local_user::Stranger;
 use multibeam_rt::tls::{Incoming, Security};
+use multibeam_support::error::{Error, ErrorKind};
 use sha2::{Digest as _, Sha256};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -146,6 +147,17 @@ impl AuditEventBatch {
 /// When the address cannot be used.
 pub async fn bind(address: SocketAddr) -> Result<TcpListener, WebhookError> {
     TcpListener::bind(address).await.map_err(|source| WebhookError::Bind { address, source })
+}
+
+impl From<WebhookError> for Error {
+    fn from(error: WebhookError) -> Self {
+        match error {
+            WebhookError::NeedsTls { .. } => Self::from_source(ErrorKind::Input, error)
+                .hint("`multibeam coverage policy --for webhook` explains how to generate them"),
+            WebhookError::ShortToken => Self::from_source(ErrorKind::Input, error),
+            WebhookError::Bind { .. } => Self::from_source(ErrorKind::Environment, error),
+        }
+    }
 }
 
 /// Not async, so that the HTTP server is compiled in this crate.

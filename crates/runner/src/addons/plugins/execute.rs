@@ -17,14 +17,14 @@ use multibeam_run_format::layout::is_single_path_component;
 use multibeam_run_format::plugins::{
     JOB_NODE_NAME, LOGS, PARTIAL_RESULTS_DIR, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson, PodJson,
 };
+use multibeam_support::error::format_error_chain;
+use multibeam_support::notice::Notices;
 use multibeam_text::count;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use super::plan::{PlannedPlugin, PluginPlan};
 use super::unpack::unpack_plugin_results;
-use crate::support::error::format_error_chain;
-use crate::support::notice::Notices;
 
 /// The interval for polling a pod is this base plus an increment for each pod of the plugin.
 const BASE_POLL_INTERVAL: Duration = Duration::from_millis(200);

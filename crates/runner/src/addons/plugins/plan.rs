@@ -10,18 +10,17 @@ use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_model::secrets::{Redactor, is_secret};
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_run_format::plugins::ResultFormat;
+use multibeam_runs::plugin_records::plugin_plan_path;
+use multibeam_runs::request::kubeconfigs::NewKubeconfigs;
+use multibeam_runs::secrets::{decrypt_text, encrypt_text};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::files::{read_error, read_limited, read_text, write_json};
+use multibeam_support::notice::Notices;
 use serde::{Deserialize, Serialize};
 
 use super::options::PluginOptions;
-use crate::run::new_kubeconfigs::NewKubeconfigs;
-use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::load::LoadedRunFile;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read_error, read_limited, read_text, write_json};
-use crate::support::notice::Notices;
 
-/// The file name of the saved plan, in the `.multibeam` subdirectory of the run's directory.
-const PLAN_FILE: &str = "plugins.json";
 const PLAN_FORMAT: u32 = 1;
 const MAX_PLAN_BYTES: usize = 256 << 20;
 
@@ -225,11 +224,6 @@ impl PluginPlan {
 pub fn check(file: &LoadedRunFile, notices: &Notices) -> Result<(), Error> {
     PluginPlan::from_definitions(&file.run, Some(file), &PluginOptions::default(), notices)
         .map(drop)
-}
-
-/// The file of the saved plan. It exists only if the run has plugins.
-pub(crate) fn plugin_plan_path(directory: &RunDirectory) -> PathBuf {
-    directory.internal_dir().join(PLAN_FILE)
 }
 
 /// Returns `path` if it is a file, or the YAML files in it if it is a directory.

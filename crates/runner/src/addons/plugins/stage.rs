@@ -17,16 +17,17 @@ use multibeam_run_format::plugins::{
     latest_time, worst_verdict,
 };
 use multibeam_run_format::run_json::TargetJson;
+use multibeam_runs::plugin_records::{read_all_plugin_records, write_plugin_record};
+use multibeam_runs::run_directory::enter_phase;
+use multibeam_runs::run_json::update_run_json;
+use multibeam_support::clock::now_as_go_time;
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 use tokio::sync::{Mutex, watch};
 
 use super::plan::PluginPlan;
-use super::records::{read_all_plugin_records, write_plugin_record};
-use super::target::{self, PluginContext};
-use crate::results::runs::run_json::update_run_json;
-use crate::services::run_directory::enter_phase;
-use crate::support::clock::now_as_go_time;
-use crate::support::error::Error;
-use crate::support::notice::Notices;
+use super::target;
+use super::target::PluginContext;
 
 /// The step of a run that executes its plugins. It exists only in the process that holds the lock on the run's
 /// directory.

@@ -17,18 +17,18 @@ use multibeam_kubernetes::{
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_run_format::plugins::{PluginJson, PluginState};
+use multibeam_runs::grpc::server::host_name;
+use multibeam_runs::plugin_records::write_plugin_record;
+use multibeam_support::clock::now_as_go_time;
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::notice::Notices;
 use tokio::sync::{Mutex, watch};
 
 use super::execute::PluginRun;
 use super::plan::{PluginPlan, TargetPlugins};
-use super::records::write_plugin_record;
-use crate::services::server::host_name;
 use crate::setup::run_file::clusters::open_cluster;
 use crate::setup::suites::pulls;
 use crate::setup::suites::repo_list::busybox_image;
-use crate::support::clock::now_as_go_time;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::notice::Notices;
 
 /// How long to wait for a run lock that another run holds.
 const RUN_LOCK_TIMEOUT: Duration = Duration::from_secs(30 * 60);

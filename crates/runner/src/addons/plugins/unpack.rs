@@ -7,8 +7,7 @@ use std::path::Path;
 use multibeam_files::Gzip;
 use multibeam_model::secrets::Redactor;
 use multibeam_redact::{RedactionError, SecretCleaner};
-
-use crate::support::files::{create_with_parents, for_each_archive_file};
+use multibeam_support::files::{create_with_parents, for_each_archive_file};
 
 /// Unpacks a gzipped tar archive into `destination`, and redacts secrets. The directory appears only when it is
 /// complete. A binary file that cannot be redacted is omitted. Returns the names of the omitted files, with the

@@ -9,12 +9,12 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::RunSpec;
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_shards::{Shard, changing_name_locations};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::files::{MAX_TEXT, read_limited, write_file};
+use multibeam_support::notice::Notices;
 
 use crate::setup::run_file::origin::RunOrigin;
 use crate::setup::suites::discovery::discover_catalogs;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{MAX_TEXT, read_limited, write_file};
-use crate::support::notice::Notices;
 
 /// A word with at least this many digits may be a timestamp.
 const MIN_TIMESTAMP_DIGITS: usize = 6;

@@ -9,17 +9,17 @@ use multibeam_reader::checksums::{COMMAND_JOB_FILE, sha256};
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::layout::RunDirectory;
+use multibeam_runs::checksums::write_with_checksum;
 use multibeam_shards::command::CommandRecord;
 use multibeam_shards::{FORMAT, RecordError, Shard};
+use multibeam_support::clock::now_as_go_time;
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::files::{read_limited, write_creating_dirs, write_file};
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::cover_profiles::{COVER_PROFILE_FILE, standalone_profile_path};
-use crate::results::runs::checksums::write_with_checksum;
 use crate::run::Outcome;
-use crate::support::clock::now_as_go_time;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read_limited, write_creating_dirs, write_file};
 
 const RECORD_SUFFIX: &str = ".job";
 

@@ -8,9 +8,8 @@ use std::path::{Path, PathBuf};
 use multibeam_ginkgo::cover;
 use multibeam_reader::checksums::sha256;
 use multibeam_shards::command::CommandRecord;
-
-use crate::support::error::{Error, ErrorKind};
-use crate::support::files::{read_error, read_limited};
+use multibeam_support::error::{Error, ErrorKind};
+use multibeam_support::files::{read_error, read_limited};
 
 /// The file name of a job's profile in one of its runs, and of the combined profile in a merged run.
 pub(super) const COVER_PROFILE_FILE: &str = "coverprofile.out";

@@ -18,13 +18,13 @@ use multibeam_run_format::layout::{RUN_JSON, RunDirectory};
 use multibeam_shards::command::{LocatedCommandRecord, assess_commands};
 use multibeam_shards::merge::Job;
 use multibeam_shards::{MERGED_JSON, MergeRecord, SHARD_JSON, ShardRecord};
+use multibeam_support::error::format_error_chain;
+use multibeam_support::files::read_limited;
+use multibeam_support::notice::Notices;
 
 use super::command_record::{is_command_record_name, read_command_record};
 use super::cover_profiles::StandaloneProfiles;
 use super::stored::FAILED_MARK;
-use crate::support::error::format_error_chain;
-use crate::support::files::read_limited;
-use crate::support::notice::Notices;
 
 /// The runs and related files that the search found.
 #[derive(Debug, Default)]

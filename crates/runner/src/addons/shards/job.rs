@@ -16,22 +16,22 @@ use multibeam_model::{TargetId, Timestamp};
 use multibeam_reader::checksums::COMMAND_JOB_FILE;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_run_format::layout::RunDirectory;
+use multibeam_runs::expected_results::ci_pipeline_id;
+use multibeam_runs::request::RunRequest;
 use multibeam_shards::merge::Invocation;
 use multibeam_shards::{
     DivisionRecord, FORMAT, SHARD_JSON, SHARD_LABEL, Shard, ShardRecord, TargetRecord,
 };
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::files::{read_limited, write_creating_dirs, write_file};
+use multibeam_support::notice::Notices;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::changing_names::ChangingSpecNames;
 use super::command_record::read_command_record;
 use super::settings::{ShardSettings, read_durations};
-use crate::results::runs::expected_results::ci_pipeline_id;
-use crate::run::request::RunRequest;
 use crate::setup::suites::discovery::FIXED_SEED;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read_limited, write_creating_dirs, write_file};
-use crate::support::notice::Notices;
 
 /// A shard that is in progress.
 #[derive(Debug)]

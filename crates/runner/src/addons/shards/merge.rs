@@ -15,33 +15,33 @@ use multibeam_run_format::expected::{ExpectedResults, MatrixScope};
 use multibeam_run_format::layout::{HTML_REPORT, RunDirectory, TIMELINE};
 use multibeam_run_format::status::status_from_run_json;
 use multibeam_run_format::triage::Triage;
+use multibeam_runs::history::import_spec_durations;
+use multibeam_runs::paste::RunAt;
+use multibeam_runs::report_file::write_matrix_junit;
+use multibeam_runs::run_json::write_run_json;
+use multibeam_runs::triage::classify::{
+    TriageCriteria, non_kubernetes_target_names, requests_certification, triage_results,
+};
+use multibeam_runs::triage::triage_file;
+use multibeam_runs::{certification, expected_results, page, past, run_directory};
 use multibeam_shards::merge::{MergedSummary, drop_earlier_pipelines, group_into_targets};
 use multibeam_shards::{FORMAT, MERGED_JSON, MergeRecord};
+use multibeam_support::error::Error;
+use multibeam_support::files::{write_creating_dirs, write_error, write_file, write_json};
+use multibeam_support::notice::Notices;
 
 use super::cover_profiles::{COVER_PROFILE_FILE, merge_coverage_profiles};
 use super::find::{MergeInputs, find_merge_inputs};
 use super::job::read_invocation;
 use super::scratch::MergeScratchDir;
 use super::settings::{ShardSettings, read_durations};
-use super::write::{self, DURATIONS_CSV};
-use crate::addons::triage::classify::{
-    TriageCriteria, non_kubernetes_target_names, requests_certification, triage_results,
-};
-use crate::addons::triage::triage_file;
-use crate::results::history::import_spec_durations;
-use crate::results::runs::paste::RunAt;
-use crate::results::runs::report_file::write_matrix_junit;
-use crate::results::runs::run_json::write_run_json;
-use crate::results::runs::{expected_results, past};
-use crate::results::{certification, page};
+use super::write;
+use super::write::DURATIONS_CSV;
 use crate::run::Outcome;
 use crate::run::conflicts::certified_run_with_notes_error;
-use crate::services::run_directory;
 use crate::setup::run_file::disk::PathChecks;
+use crate::setup::run_file::load::LoadedRunFile;
 use crate::setup::run_file::load::load_run_file;
-use crate::support::error::Error;
-use crate::support::files::{write_creating_dirs, write_error, write_file, write_json};
-use crate::support::notice::Notices;
 
 /// The inputs and options of a merge.
 #[derive(Clone, Debug, Default)]
@@ -54,11 +54,6 @@ pub struct Merge {
     pub targets: Option<usize>,
     /// A durations file to update with the merged run's spec durations. It need not exist.
     pub durations: Option<PathBuf>,
-}
-
-/// Whether the run in a directory is the result of a merge. Such a run has result files, but no database.
-pub fn is_merged(directory: &Path) -> bool {
-    directory.join(MERGED_JSON).exists()
 }
 
 impl Merge {
@@ -96,7 +91,11 @@ impl Merge {
         let expected_targets = file.as_ref().map_or(&[][..], |file| &file.run.targets);
         let expected = ExpectedResults {
             known_failures_text: known_failures.as_ref().ok().cloned().flatten(),
-            ..expected_results::new_record(MatrixScope::Merged, expected_targets, file.as_ref())
+            ..expected_results::new_record(
+                MatrixScope::Merged,
+                expected_targets,
+                file.as_ref().map(LoadedRunFile::outline),
+            )
         };
         let directory = run_directory::for_new_run(&self.results);
         known_failures

@@ -5,8 +5,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use multibeam_images::LockedTempDir;
-
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// A shell script that deletes the directory when its stdin closes, which happens when this process exits.
 const CLEANUP_SCRIPT: &str = r#"trap '' HUP INT TERM; read -r _; rm -rf -- "$1""#;

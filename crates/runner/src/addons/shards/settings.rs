@@ -6,13 +6,14 @@ use std::path::{Path, PathBuf};
 use multibeam_durations::file::{self, RowDefaults};
 use multibeam_durations::{DurationEstimator, History, Labels};
 use multibeam_ginkgo::catalog::Catalog;
+use multibeam_runs::history::build_history;
+use multibeam_runs::request::options::RunOptions;
 use multibeam_shards::{Division, Shard};
+use multibeam_support::error::{Error, ErrorKind};
+use multibeam_support::files::read_limited;
+use multibeam_support::notice::Notices;
 
 use super::changing_names::ChangingSpecNames;
-use crate::results::history::build_history;
-use crate::support::error::{Error, ErrorKind};
-use crate::support::files::read_limited;
-use crate::support::notice::Notices;
 
 const SHARD_VARIABLE: &str = "MULTIBEAM_SHARD";
 const DURATIONS_VARIABLE: &str = "MULTIBEAM_DURATIONS";
@@ -35,6 +36,12 @@ pub struct ShardSettings {
     pub shard: Option<Shard>,
     /// The durations in the file.
     pub durations: History,
+}
+
+impl From<&RunOptions> for Sharding {
+    fn from(options: &RunOptions) -> Self {
+        Self { shard: options.shard, durations: options.durations.clone() }
+    }
 }
 
 impl Sharding {

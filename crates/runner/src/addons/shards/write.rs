@@ -16,15 +16,15 @@ use multibeam_run_format::layout::{
 };
 use multibeam_run_format::problem::{Problem, ProblemKind};
 use multibeam_run_format::triage::{TRIAGE_JSON, Triage};
+use multibeam_runs::report_file::{ReportFile, write_reports};
+use multibeam_runs::snapshots::SNAPSHOTS_DIR;
+use multibeam_runs::triage;
 use multibeam_shards::merge::{Job, JoinedReport, MergedEntry, MergedTarget, Report, join_reports};
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
+use multibeam_support::error::Error;
+use multibeam_support::files::{write_atomically, write_error};
 
 use super::find::strip_run_dir_from_message;
-use crate::addons::snapshot::SNAPSHOTS_DIR;
-use crate::addons::triage;
-use crate::results::runs::report_file::{ReportFile, write_reports};
-use crate::support::error::Error;
-use crate::support::files::{write_atomically, write_error};
 
 /// The file with the durations of a merged run's specs.
 pub(super) const DURATIONS_CSV: &str = "durations.csv";

@@ -8,11 +8,11 @@ use multibeam_kubernetes::kubeconfig::{ResolvedContext, resolve_context};
 use multibeam_kubernetes::{Cluster, ClusterAccess, ClusterError, Timeouts};
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_runfile::MAX_RUN_OR_CLUSTER_NAME;
+use multibeam_support::error::Error;
+use multibeam_support::files::resolve_regular_file;
+use multibeam_support::notice::Notices;
 
 use super::load::LoadedRunFile;
-use crate::support::error::Error;
-use crate::support::files::resolve_regular_file;
-use crate::support::notice::Notices;
 
 /// The values of `--kubeconfig` and `--context`. If both are empty, the current context of the default kubeconfig is
 /// used.

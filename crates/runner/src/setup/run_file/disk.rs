@@ -7,13 +7,13 @@ use std::path::Path;
 use multibeam_runfile::{
     Code, Diagnostic, MentionedResource, ResourceMention, Severity, SourcePosition,
 };
+use multibeam_support::error::Error;
+use multibeam_support::files::{MAX_TEXT, read_limited};
 use multibeam_worker::agent::{Server, check_binary, check_kubeconfig};
 use multibeam_worker::discover::inspect_blocking;
 
 use super::findings::diagnostic_from_text;
 use super::paths::resolve_path;
-use crate::support::error::Error;
-use crate::support::files::{MAX_TEXT, read_limited};
 
 /// Which of the paths in a run file to check on this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

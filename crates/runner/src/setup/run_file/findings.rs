@@ -1,10 +1,9 @@
 //! Builds and reports diagnostics for run files, and for the `PRODUCT.yaml` of conformance submissions.
 
 use multibeam_runfile::{Code, Diagnostic, Diagnostics, Severity, SourcePosition};
+use multibeam_support::error::{Error, Findings};
+use multibeam_support::notice::{Notice, Notices};
 use multibeam_text::sanitize_line;
-
-use crate::support::error::{Error, Findings};
-use crate::support::notice::{Notice, Notices};
 
 /// Returns the parsed content of a valid file, and sends its warnings.
 ///

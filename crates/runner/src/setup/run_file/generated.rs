@@ -8,10 +8,9 @@ use multibeam_model::secrets::replace_secrets;
 use multibeam_runfile::{
     AUTO_PROCESSES, Code, Diagnostics, HumanDuration, MAX_RUN_OR_CLUSTER_NAME, Mode, is_target_name,
 };
+use multibeam_support::error::Findings;
 use multibeam_text::shell::flag_with_value;
 use multibeam_text::version::ClusterVersion;
-
-use crate::support::error::Findings;
 
 /// The run that the flags describe.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

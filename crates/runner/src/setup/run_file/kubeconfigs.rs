@@ -5,12 +5,12 @@ use std::path::Path;
 
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_runfile::Code;
+use multibeam_runs::grpc::limitations::ServiceLimitation;
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 use multibeam_worker::agent::check_kubeconfig;
 
 use super::origin::RunOrigin;
-use crate::services::limitations::ServiceLimitation;
-use crate::support::error::Error;
-use crate::support::notice::Notices;
 
 /// Checks the kubeconfigs of an earlier run. No cluster is contacted.
 ///

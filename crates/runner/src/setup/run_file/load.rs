@@ -5,22 +5,24 @@ use std::path::{Path, PathBuf};
 
 use multibeam_model::run::RunSpec;
 use multibeam_run_format::context::SkipWithReason;
+use multibeam_run_format::expected::RunFileOutline;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
 use multibeam_runfile::{
     Code, Coverage, Diagnostics, Mode, PluginList, ResourceMention, RunFile, RunFileAnalysis,
     Severity,
 };
+use multibeam_runs::request::options::RunOptions;
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::files::read_start;
+use multibeam_support::location::Location;
+use multibeam_support::notice::Notices;
 
-use super::disk::{self, PathChecks};
+use super::disk;
+use super::disk::PathChecks;
 use super::findings::require_valid;
 use super::paths::resolve_path;
 use super::single_target::SingleTarget;
 use super::spec::run_spec;
-use crate::run::options::RunOptions;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::read_start;
-use crate::support::location::Location;
-use crate::support::notice::Notices;
 
 /// A run file that has been read.
 #[derive(Clone, Debug)]
@@ -65,6 +67,19 @@ pub struct TargetRelease {
 }
 
 impl LoadedRunFile {
+    /// What a run records of the file.
+    pub(crate) fn outline(&self) -> RunFileOutline {
+        RunFileOutline {
+            name: self.run.name.clone(),
+            file: Path::new(&self.name)
+                .file_name()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into_owned(),
+            targets: self.all_targets.clone(),
+        }
+    }
+
     /// The results directory from `location` if it sets one, or else from the run file.
     pub fn results_dir_for<'a>(&'a self, location: &'a Location) -> &'a Path {
         location.results.as_deref().unwrap_or(&self.results_dir)

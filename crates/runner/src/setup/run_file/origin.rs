@@ -4,11 +4,11 @@
 use multibeam_runfile::{
     Code, Diagnostic, Diagnostics, MentionedResource, Severity, SourcePosition,
 };
+use multibeam_support::error::{Error, Findings};
+use multibeam_support::notice::{Notice, Notices};
 
 use super::findings::diagnostic_from_text;
 use super::load::LoadedRunFile;
-use crate::support::error::{Error, Findings};
-use crate::support::notice::{Notice, Notices};
 
 /// Where a run comes from.
 #[derive(Clone, Copy, Debug)]

@@ -1,10 +1,10 @@
 //! Narrows a run file to one target (`--target`), for a CI matrix job that has only that target's cluster and suite.
 
 use multibeam_runfile::{Cluster, MentionedResource, RunFile, RunFileAnalysis};
+use multibeam_support::error::Error;
 
 use super::clusters::{ClusterSelection, resolve_cluster_flags};
 use crate::setup::suites::selection::kubeconfig_path;
-use crate::support::error::Error;
 
 /// The target that a job runs.
 #[derive(Clone, Debug)]

@@ -6,8 +6,7 @@ use std::time::Duration;
 use multibeam_ginkgo::argv::given::{
     parse_go_duration, replace_values, take_flag_values, take_switch,
 };
-
-use crate::support::error::Error;
+use multibeam_support::error::Error;
 
 /// The settings in the arguments of a suite.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use multibeam_support::error::Error;
 use multibeam_text::sanitize_line;
 
 use super::images::list_suite_images;
-use crate::support::error::Error;
 
 /// The short names of the conformance images: `registry.k8s.io/e2e-test-images/agnhost:2.66.1` is `agnhost`.
 const CONFORMANCE_IMAGE_NAMES: [&str; 14] = [

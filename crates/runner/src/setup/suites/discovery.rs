@@ -7,16 +7,16 @@ use futures::stream::{self, StreamExt as _};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::{RunSpec, SuiteSpec};
 use multibeam_runfile::{Code, SourcePosition};
+use multibeam_support::cache;
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::notice::Notices;
+use multibeam_support::shown_path::shown_path;
 use multibeam_text::{count, sanitize_line};
 use multibeam_worker::agent::{UnusableSuite, has_no_specs, try_discover_suite};
 use multibeam_worker::discover::Discovery;
 use multibeam_worker::suite::process::GuardProgram;
 
-use super::cache;
 use crate::setup::run_file::origin::RunOrigin;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::notice::Notices;
-use crate::support::shown_path::shown_path;
 
 /// The default seed of `multibeam list` and `multibeam plan`. Runs default to a random seed instead.
 pub const FIXED_SEED: i64 = 1;

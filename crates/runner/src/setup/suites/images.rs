@@ -12,13 +12,14 @@ use multibeam_images::{
     OFFICIAL_REGISTRY, binaries_dir, conformance_image_name, conformance_image_tag,
     fetch_current_suite, suite_image_name,
 };
+use multibeam_support::cache;
+use multibeam_support::error::Error;
+use multibeam_support::notice::{Notice, Notices};
 use multibeam_text::format_byte_size;
 use multibeam_text::sanitize_line;
 
 use super::query::query_suite;
-use super::{cache, required};
-use crate::support::error::Error;
-use crate::support::notice::{Notice, Notices};
+use super::required;
 
 /// The images that a suite uses.
 pub struct SuiteImageList {

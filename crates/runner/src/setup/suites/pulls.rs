@@ -5,6 +5,9 @@ use std::path::Path;
 
 use multibeam_images::{MirrorTarget, SuiteSource, plan_copies, upstream_release};
 use multibeam_kubernetes::PullSecret;
+use multibeam_support::error::Error;
+use multibeam_support::files::read_text;
+use multibeam_support::notice::Notices;
 use multibeam_text::version::ClusterVersion;
 
 use super::conformance::conformance_images;
@@ -12,9 +15,6 @@ use super::images::{download_suite, suite_source};
 use super::release_choice::choose_suite_release;
 use super::releases::fetch_release_suites;
 use crate::setup::run_file::load::LoadedRunFile;
-use crate::support::error::Error;
-use crate::support::files::read_text;
-use crate::support::notice::Notices;
 
 /// How many images a file may name. All suites of Kubernetes together have about a hundred.
 const MAX_IMAGES: usize = 1000;

@@ -7,12 +7,11 @@ use std::time::Duration;
 
 use multibeam_kubernetes::Finding;
 use multibeam_kubernetes::host::SuiteHostCheck;
+use multibeam_support::error::Error;
 use multibeam_text::sanitize_line;
 use multibeam_worker::discover::{file_contains_strings, tolerates_unknown_flags};
 use tokio::io::AsyncReadExt as _;
 use tokio::process::Command;
-
-use crate::support::error::Error;
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use multibeam_images::SuiteSource;
 use multibeam_images::fallback_patch_release;
+use multibeam_support::cache;
+use multibeam_support::notice::Notices;
 use multibeam_text::version::ClusterVersion;
-
-use super::cache;
-use crate::support::notice::Notices;
 
 /// How long to look for another patch release. A timeout is ignored, because the download then reports the problem.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);

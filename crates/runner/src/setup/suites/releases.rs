@@ -6,13 +6,13 @@ use std::path::Path;
 use futures::future::join_all;
 use multibeam_images::{SuiteFiles, SuiteSource};
 use multibeam_model::run::{PodSpec, RunSpec, SuiteSpec};
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 
 use super::images::{
     download_suite, is_official_suite, query_suite_release, registry_from_env, suite_source,
 };
 use crate::setup::run_file::load::{LoadedRunFile, TargetRelease};
-use crate::support::error::Error;
-use crate::support::notice::Notices;
 
 /// The flag that tells `e2e.test` which `kubectl` to use.
 const KUBECTL_PATH_FLAG: &str = "--kubectl-path";

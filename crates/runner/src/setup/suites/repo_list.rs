@@ -6,12 +6,12 @@ use std::path::Path;
 
 use multibeam_images::{PlannedCopy, apply_repo_list};
 use multibeam_model::run::RunSpec;
+use multibeam_support::error::Error;
+use multibeam_support::files::read_text;
+use multibeam_support::notice::Notices;
 use multibeam_text::count;
 
 use super::query::query_suite_with_env;
-use crate::support::error::Error;
-use crate::support::files::read_text;
-use crate::support::notice::Notices;
 
 /// The environment variable with the path of the registry list.
 pub const REPO_LIST_ENV: &str = "KUBE_TEST_REPO_LIST";

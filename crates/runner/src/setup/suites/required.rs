@@ -8,17 +8,13 @@ use std::path::Path;
 use multibeam_conformance::catalog::{Catalog, CatalogOrigin, KnownCatalogs};
 use multibeam_conformance::{MinorRelease, certifiable_releases};
 use multibeam_kubernetes::{Finding, Severity};
+use multibeam_runs::certification::required_test_lists;
+use multibeam_support::cache;
+use multibeam_support::files::write_creating_dirs;
+use multibeam_support::notice::Notices;
 use multibeam_text::count;
 
-use super::cache;
 use super::query::query_suite;
-use crate::support::files::write_creating_dirs;
-use crate::support::notice::Notices;
-
-/// The built-in and cached lists of required tests.
-pub fn required_test_lists() -> KnownCatalogs {
-    cache::directory_for_reading().map(|cache| KnownCatalogs::in_cache(&cache)).unwrap_or_default()
-}
 
 /// Asks a fetched suite for its list of conformance tests, and caches the list if the suite reports exactly `release`.
 /// Returns `Some` if the cache was written. Failures are ignored here, and reported where the list is needed.

@@ -14,15 +14,19 @@ use multibeam_kubernetes::{Cluster, ClusterAccess, Identity, Timeouts};
 use multibeam_model::idle_waits;
 use multibeam_model::run::DisruptiveSpecs;
 use multibeam_runfile::{AUTO_PROCESSES, HumanDuration, Mode};
+use multibeam_runs::grpc::clusters::site_clusters;
+use multibeam_runs::request::options::RunOptions;
+use multibeam_runs::secrets::{decrypt_within, encrypt_text};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
+use multibeam_support::files::{read_text, write_new};
+use multibeam_support::location::Location;
+use multibeam_support::notice::Notices;
 use multibeam_text::count;
 use multibeam_worker::agent::check_binary;
 
 use super::arguments::{SuiteArguments, replace_path_arguments};
 use super::images::{query_suite_release, suite_source};
 use super::release_choice::{choose_suite_release, may_have_exact_suite};
-use crate::run::options::RunOptions;
-use crate::services::clusters::site_clusters;
-use crate::services::secrets::{decrypt_within, encrypt_text};
 use crate::setup::run_file::clusters::{
     ChosenCluster, ClusterSelection, announce_current_context, current_cluster_name,
     require_lasting_kubeconfig, resolve_cluster_flags,
@@ -33,10 +37,6 @@ use crate::setup::run_file::generated::{
     ClusterEntry, RunFromFlags, SuiteChoice, VerbatimSettings,
 };
 use crate::setup::run_file::load::{LoadedRunFile, SourceFile, load_run_file, validate_run_file};
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read_text, write_new};
-use crate::support::location::Location;
-use crate::support::notice::Notices;
 
 /// The name of the generated file in messages, unless it is saved.
 const GENERATED_FILE_NAME: &str = "flags";

@@ -5,6 +5,8 @@ use std::path::Path;
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_images::SuiteSource;
 use multibeam_runfile::Code;
+use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 use multibeam_worker::discover::file_contains_strings;
 
 use super::discovery::{FIXED_SEED, discover_catalogs, finding_about};
@@ -13,8 +15,6 @@ use super::releases::fetch_release_suites;
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::setup::run_file::origin::RunOrigin;
 use crate::setup::run_file::spec::IMAGE_SUITE_PATH;
-use crate::support::error::Error;
-use crate::support::notice::Notices;
 
 /// Fails if a target without a filter selects disruptive specs outside of conformance. With `reads_suites`, Kubernetes'
 /// suites on this host are asked for their specs. No suite is downloaded: every release has such specs.

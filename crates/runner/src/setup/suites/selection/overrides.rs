@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use multibeam_model::run::{ClusterSpec, RunSpec};
+use multibeam_support::error::Error;
 
 use super::{Selection, extract_settings, kubeconfig_path, parse_suite};
 use crate::setup::run_file::clusters::resolve_cluster_flags;
 use crate::setup::run_file::generated::SuiteChoice;
-use crate::support::error::Error;
 
 impl Selection {
     /// Whether the suite binary or a kubeconfig is missing.

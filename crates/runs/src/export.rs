@@ -1,0 +1,92 @@
+//! Exports results in the formats of Sonobuoy and TestGrid.
+
+mod plugins;
+mod sonobuoy;
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use multibeam_reader::limits::MAX_BUILD_FILE_BYTES;
+use multibeam_run_format::build::ProwBuild;
+use multibeam_run_format::export::{ExportMetadata, testgrid};
+use multibeam_run_format::{ExportError, TargetJson};
+use multibeam_support::error::Error;
+use multibeam_support::files::{
+    read_limited, resolve_regular_file, write_creating_dirs, write_error, write_new,
+};
+use multibeam_support::notice::Notices;
+
+use crate::read::RunResults;
+
+pub use sonobuoy::{sonobuoy_archive, write_sonobuoy_archive};
+
+/// Writes a target's results as a TestGrid and Prow build below `output_dir`, and returns the build's directory.
+///
+/// # Errors
+/// When its files cannot be read or written.
+pub fn write_testgrid_build(
+    results: &RunResults,
+    target: &TargetJson,
+    metadata: &ExportMetadata,
+    output_dir: &Path,
+    notices: &Notices,
+) -> Result<PathBuf, Error> {
+    let directory = claim_build(&output_dir.join(&target.dir), metadata)?;
+    let write_bytes = |name: &str, bytes: Vec<u8>| {
+        write_creating_dirs(&directory.join(name), |out| Ok(out.write_all(&bytes)?))
+    };
+    for (file, destination) in testgrid::BUILD_FILE_PATHS {
+        let (mut content, _) = results.open_target_file(target, file)?;
+        write_creating_dirs(&directory.join(destination), |mut out| {
+            io::copy(&mut content, &mut out)?;
+            Ok(())
+        })?;
+    }
+    // Written last: tools that import a build wait for this file.
+    match testgrid::finished_json(metadata) {
+        Ok(bytes) => write_bytes("finished.json", bytes)?,
+        Err(ExportError::NotEnded) => {
+            notices.note(format_args!(
+                "target {} has not ended, so it has no finished.json",
+                target.name
+            ));
+        }
+        Err(error) => return Err(error.into()),
+    }
+    Ok(directory)
+}
+
+/// Returns the directory of a run's build among `builds`, and writes its `started.json`. Runs that start in the same
+/// second have the same build number. If that is taken, the build's start moves to the next free second, so that its
+/// number and its time give the same order.
+fn claim_build(builds: &Path, metadata: &ExportMetadata) -> Result<PathBuf, Error> {
+    let mut build = metadata.clone();
+    loop {
+        let directory = builds.join(testgrid::build_number(&build));
+        let (path, started) = (directory.join("started.json"), testgrid::started_json(&build)?);
+        if exported_run(&directory).as_ref() == Some(&metadata.run) {
+            write_creating_dirs(&path, |out| Ok(out.write_all(&started)?))?;
+            return Ok(directory);
+        }
+        // A build is its run's own directory, so it begins empty.
+        if fs::read_dir(&directory).map_or(true, |mut files| files.next().is_none()) {
+            fs::create_dir_all(&directory).map_err(|error| write_error(&directory, error))?;
+            match write_new(&path, &started) {
+                Ok(()) => return Ok(directory),
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                Err(error) => return Err(write_error(&path, error)),
+            }
+        }
+        build.started += 1;
+    }
+}
+
+/// The run that the build in `directory` names.
+fn exported_run(directory: &Path) -> Option<String> {
+    let [started, finished] = ["started.json", "finished.json"].map(|name| {
+        let path = resolve_regular_file(&directory.join(name))?;
+        read_limited(&path, MAX_BUILD_FILE_BYTES as usize).ok()
+    });
+    ProwBuild::read(started.as_deref(), finished.as_deref()).ok()?.run
+}

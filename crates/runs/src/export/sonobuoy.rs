@@ -1,0 +1,200 @@
+//! Exports a target as a Sonobuoy archive, with its suite results, plugin results, and cluster snapshots.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, Write};
+use std::path::{Path, PathBuf};
+
+use multibeam_files::OutputDir;
+use multibeam_reader::plugins::read_plugin_records;
+use multibeam_run_format::export::ExportMetadata;
+use multibeam_run_format::export::sonobuoy::{
+    CLUSTER_HEALTH_PATH, E2E_PLUGIN, Files, SonobuoyItem, Tarball,
+};
+use multibeam_run_format::layout::{E2E_LOG, JUNIT, REPORT_JSON};
+use multibeam_run_format::plugins::{LOGS, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson};
+use multibeam_run_format::{ArchiveInput, ExportError, TargetJson};
+use multibeam_support::error::Error;
+use multibeam_support::files::{private_temp_dir, write_creating_dirs, write_error};
+use serde_json::json;
+
+use super::plugins::{plugin_result_items, pod_error_path};
+use crate::read::RunResults;
+use crate::snapshots;
+
+/// The plugin with which Sonobuoy collects the systemd journals of nodes.
+const JOURNAL_PLUGIN: &str = "systemd-logs";
+
+/// Writes a target's results as a Sonobuoy archive in `output_dir`, and returns the archive's path.
+///
+/// # Errors
+/// When its files cannot be read, or the archive cannot be written.
+pub fn sonobuoy_archive(
+    results: &RunResults,
+    target: &TargetJson,
+    metadata: &ExportMetadata,
+    output_dir: &Path,
+) -> Result<PathBuf, Error> {
+    write_sonobuoy_archive(results, target, metadata, true, output_dir)
+}
+
+/// Like [`sonobuoy_archive`], with a choice of where node journals go. With `journals_as_plugin`, they appear as the
+/// results of a `systemd-logs` plugin that passed. Otherwise they stay among the snapshot files.
+pub fn write_sonobuoy_archive(
+    results: &RunResults,
+    target: &TargetJson,
+    metadata: &ExportMetadata,
+    journals_as_plugin: bool,
+    output_dir: &Path,
+) -> Result<PathBuf, Error> {
+    results.verify_checksums(|_| true)?;
+    let open = |name| results.open_target_file(target, name);
+    let suite_files = match target.suite {
+        Some(_) => Some((open(REPORT_JSON)?, open(E2E_LOG)?, open(JUNIT)?)),
+        None => None,
+    };
+    let snapshots = snapshots::snapshots_of_target(&results.directory, target);
+    let first_snapshot = snapshots.first().map(|(_, directory)| directory.as_path());
+    let directory = results.directory.join(&target.dir);
+    let plugins = read_plugin_records(&directory)?;
+    // The suite's results are exported as the plugin `e2e`, so a user's plugin with that name is renamed.
+    let name = |plugin: &'_ PluginJson| match plugin.name.as_str() {
+        E2E_PLUGIN if suite_files.is_some() => format!("{E2E_PLUGIN}-plugin"),
+        name => name.to_owned(),
+    };
+    let user_plugin_names = Vec::from_iter(plugins.iter().map(name));
+    let journals = first_snapshot.filter(|_| {
+        journals_as_plugin && !user_plugin_names.iter().any(|name| name == JOURNAL_PLUGIN)
+    });
+    let journals = journals.map(snapshots::node_journals).unwrap_or_default();
+    let mut all_plugin_names = Vec::from_iter(suite_files.is_some().then_some(E2E_PLUGIN));
+    all_plugin_names.extend(user_plugin_names.iter().map(String::as_str));
+    all_plugin_names.extend((!journals.is_empty()).then_some(JOURNAL_PLUGIN));
+
+    let file_name = format!("{}.tar.gz", target.dir);
+    let path = output_dir.join(&file_name);
+    let is_among_results = std::path::absolute(output_dir)
+        .ok()
+        .zip(std::path::absolute(&results.directory).ok())
+        .is_some_and(|(output_dir, run_dir)| output_dir.starts_with(run_dir));
+    fs::create_dir_all(output_dir).map_err(|error| write_error(output_dir, error))?;
+    let staging = (!is_among_results).then(|| private_temp_dir(output_dir)).transpose()?;
+    let staged = staging.as_ref().map(|staging| staging.path().join(&file_name));
+    write_creating_dirs(staged.as_ref().unwrap_or(&path), |out| {
+        let has_health =
+            first_snapshot.is_some_and(|directory| directory.join(CLUSTER_HEALTH_PATH).is_file());
+        let mut tarball = Tarball::begin(metadata, &all_plugin_names, has_health, out)?;
+        if let Some(((report, _), (mut log, log_bytes), (mut junit, junit_bytes))) = suite_files {
+            tarball.add_suite(Files {
+                report: &mut BufReader::new(report),
+                log: ArchiveInput { name: E2E_LOG, bytes: log_bytes, content: &mut log },
+                junit: ArchiveInput { name: JUNIT, bytes: junit_bytes, content: &mut junit },
+            })?;
+        }
+        for (name, plugin) in user_plugin_names.iter().zip(&plugins) {
+            add_plugin(&mut tarball, &directory, name, plugin)?;
+        }
+        add_journals(&mut tarball, &journals)?;
+        for (index, (cluster, directory)) in snapshots.iter().enumerate() {
+            // Sonobuoy's layout has room for one cluster's snapshot, so further snapshots go into subdirectories.
+            let prefix = if index == 0 { String::new() } else { format!("clusters/{cluster}/") };
+            add_tree(&mut tarball, directory, &prefix, &|file| {
+                journals.iter().all(|(_, journal)| *journal != file)
+            })?;
+        }
+        tarball.archive.end()
+    })?;
+    if let Some(staged) = staged {
+        OutputDir::for_run(output_dir, &results.summary.run).move_in(file_name, &staged)?;
+    }
+    Ok(path)
+}
+
+/// Adds a plugin's files to the archive under `name`.
+fn add_plugin(
+    tarball: &mut Tarball<'_, impl Write>,
+    target_dir: &Path,
+    name: &str,
+    plugin: &PluginJson,
+) -> Result<(), ExportError> {
+    let (directory, prefix) =
+        (target_dir.join(PLUGINS).join(&plugin.name), format!("plugins/{name}"));
+    let [driver, format] = [format!("{:?}", plugin.driver), format!("{:?}", plugin.result_format)];
+    tarball.add_plugin_definition(
+        name,
+        &driver,
+        &format.to_lowercase(),
+        json!({"name": "plugin", "image": plugin.image}),
+    )?;
+    for pod in &plugin.pods {
+        if let Some(error) = &pod.error {
+            tarball
+                .archive
+                .add_json(&format!("{prefix}/{}", pod_error_path(pod)), &json!({"error": error}))?;
+        }
+    }
+    for subdir in [PLUGIN_RESULTS_DIR, LOGS] {
+        add_tree(tarball, &directory.join(subdir), &format!("{prefix}/{subdir}/"), &|_| true)?;
+    }
+    tarball.add_plugin_results(name, plugin_result_items(&directory, plugin))
+}
+
+fn add_journals(
+    tarball: &mut Tarball<'_, impl Write>,
+    journals: &[(String, PathBuf)],
+) -> Result<(), ExportError> {
+    if journals.is_empty() {
+        return Ok(());
+    }
+    tarball.add_plugin_definition(
+        JOURNAL_PLUGIN,
+        "DaemonSet",
+        "raw",
+        json!({"name": JOURNAL_PLUGIN}),
+    )?;
+    let mut nodes = Vec::new();
+    for (node, journal) in journals {
+        let file = format!("results/{node}/systemd_logs");
+        add_file(tarball, journal, &format!("plugins/{JOURNAL_PLUGIN}/{file}"))?;
+        let item =
+            SonobuoyItem::new("systemd_logs", "passed").with("file", &file).with("type", "file");
+        nodes.push(SonobuoyItem::with_children(node, vec![item]).with("type", "node"));
+    }
+    tarball.add_plugin_results(JOURNAL_PLUGIN, nodes)
+}
+
+/// Adds the files below `directory` that `include` accepts, if the directory exists. `prefix` is empty, or ends with a
+/// slash. Symlinks are skipped.
+fn add_tree(
+    tarball: &mut Tarball<'_, impl Write>,
+    directory: &Path,
+    prefix: &str,
+    include: &dyn Fn(&Path) -> bool,
+) -> Result<(), ExportError> {
+    let mut entries: Vec<_> = match fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries?.collect::<Result<_, _>>()?,
+    };
+    entries.sort_by_key(fs::DirEntry::file_name);
+    for entry in entries {
+        let (kind, path) = (entry.file_type()?, entry.path());
+        let name = format!("{prefix}{}", entry.file_name().to_string_lossy());
+        if kind.is_dir() {
+            add_tree(tarball, &path, &format!("{name}/"), include)?;
+        } else if kind.is_file() && include(&path) {
+            add_file(tarball, &path, &name)?;
+        }
+    }
+    Ok(())
+}
+
+fn add_file(
+    tarball: &mut Tarball<'_, impl Write>,
+    path: &Path,
+    name: &str,
+) -> Result<(), ExportError> {
+    let mut file = File::open(path)?;
+    let bytes = file.metadata()?.len();
+    tarball
+        .archive
+        .add_file(name, ArchiveInput { name: "a file of the run", bytes, content: &mut file })
+}

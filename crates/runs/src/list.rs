@@ -1,0 +1,124 @@
+//! Lists the runs of a results directory or of a coordinator service.
+
+use multibeam_model::outcome::Verdict;
+use multibeam_model::status::RunStatus;
+use multibeam_proto::aggregator::v1::{RunRow, RunState as StateCode, Verdict as VerdictCode};
+use multibeam_proto::cancelled_runs::CancelledRuns;
+use multibeam_proto::coordinator::v1::ListRunsRequest;
+use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
+use multibeam_reader::own::all_run_directories;
+use multibeam_rt::endpoints::Endpoints;
+use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::summary::{RunState, Summary};
+use multibeam_support::error::Error;
+use multibeam_support::location::Location;
+use multibeam_support::notice::Notices;
+use serde::{Serialize, Serializer};
+
+use crate::grpc::connect;
+use crate::summarize::summarize_directory;
+
+/// One run in the `--json` output of the run list.
+#[derive(Debug, Serialize)]
+pub struct RunListRow {
+    /// The id of the run.
+    pub run: String,
+    /// The name of the run.
+    pub name: String,
+    /// `queued`, `running`, `cancelling`, `ended`, `left` (unfinished, with no process working on it), or `unknown`.
+    pub state: &'static str,
+    /// How the run ended.
+    #[serde(serialize_with = "serialize_verdict")]
+    pub verdict: Option<Verdict>,
+    /// The run that this one is queued behind.
+    #[serde(rename = "waitsFor")]
+    pub waits_for: Option<String>,
+}
+
+fn serialize_verdict<S: Serializer>(
+    verdict: &Option<Verdict>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    verdict.map(|verdict| verdict.to_string()).serialize(serializer)
+}
+
+/// A run in the list.
+#[derive(Debug)]
+pub struct RunListEntry {
+    /// The run's summary. For a run on a coordinator service, it has only the state and the verdict.
+    pub summary: Summary<'static>,
+    /// The run that this one is queued behind.
+    pub queued_behind: Option<String>,
+}
+
+impl From<RunListEntry> for RunListRow {
+    fn from(RunListEntry { summary, queued_behind }: RunListEntry) -> Self {
+        let (state, verdict) = (summary.state_for_runs_json(), summary.verdict);
+        let (run, name) = (summary.status.run.clone(), summary.status.name.clone());
+        Self { run, name, state, verdict, waits_for: queued_behind }
+    }
+}
+
+/// All runs at a location, the oldest first.
+///
+/// # Errors
+/// When the request to the coordinator fails.
+pub async fn list_run_summaries(
+    location: &Location,
+    notices: &Notices,
+) -> Result<Vec<RunListEntry>, Error> {
+    let Some(endpoint) = &location.endpoint else {
+        return Ok(all_run_directories(location.results_dir()).iter().map(local_entry).collect());
+    };
+    list_remote_run_summaries(connect::coordinators(endpoint, &location.tls, notices).await?).await
+}
+
+/// All runs of a coordinator, the oldest first.
+///
+/// # Errors
+/// When the request to the coordinator fails.
+pub async fn list_remote_run_summaries(channel: Endpoints) -> Result<Vec<RunListEntry>, Error> {
+    let runs = CoordinatorClient::new(channel).list_runs(ListRunsRequest {}).await?;
+    let cancelled = CancelledRuns::read(runs.metadata());
+    let rows = runs.into_inner().runs.into_iter().enumerate();
+    Ok(rows.map(|(row, run)| remote_entry(run, cancelled.contains(row))).collect())
+}
+
+fn remote_entry(run: RunRow, is_cancelled: bool) -> RunListEntry {
+    let state = match run.state() {
+        StateCode::Queued => RunState::Queued,
+        StateCode::Running => RunState::Running,
+        StateCode::Cancelling => RunState::Cancelling,
+        StateCode::Ended if is_cancelled => RunState::Cancelled,
+        StateCode::Ended => RunState::Ended,
+        StateCode::Unspecified => RunState::Unknown,
+    };
+    let verdict = run.verdict.and_then(|verdict| {
+        let code = VerdictCode::try_from(verdict).ok()?;
+        Verdict::try_from(code).ok()
+    });
+    let status = RunStatus { run: run.run, name: run.name, verdict, ..RunStatus::default() };
+    RunListEntry { summary: Summary::without_results(state, status), queued_behind: run.waits_for }
+}
+
+fn local_entry(directory: &RunDirectory) -> RunListEntry {
+    RunListEntry { summary: summarize_directory(directory), queued_behind: None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_without_a_summary_has_its_name() {
+        let results = tempfile::tempdir().unwrap();
+        let directory = RunDirectory::new(results.path(), "20260101-000000-aaaa");
+        std::fs::create_dir_all(directory.ledger()).unwrap();
+        std::fs::write(directory.name_file_path(), "nightly / cilium").unwrap();
+        let row = RunListRow::from(local_entry(&directory));
+        assert_eq!((row.name.as_str(), row.state, row.verdict), ("nightly / cilium", "left", None));
+        // The file may be missing.
+        std::fs::remove_file(directory.name_file_path()).unwrap();
+        assert_eq!(RunListRow::from(local_entry(&directory)).name, "");
+    }
+}
