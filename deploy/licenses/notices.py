@@ -33,6 +33,7 @@ C_CODE = {
     "libsqlite3-sys": ["sqlite3/sqlite3.h"],
     "psm": [],
     "stacker": [],
+    "walkdir": [],
     "zstd-sys": [],
 }
 # zstd offers the GPL as an alternative to its BSD license.

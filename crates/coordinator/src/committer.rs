@@ -6,7 +6,7 @@ use std::sync::Arc;
 use multibeam_model::command::{Change, Command, Decision, Refusal, Reply};
 use multibeam_model::record::RunRecord;
 use multibeam_model::{Epoch, RunId};
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Backoff, retry};
 use tokio::sync::mpsc;
 use tonic::Status;
 use tracing::{Instrument as _, Span};
@@ -139,7 +139,7 @@ impl Committer {
     }
 
     async fn read_run_record(&self) -> Result<RunRecord, Status> {
-        retry(Backoff::SERVICE, random, || self.ledger.read_run_record(&self.run)).await
+        retry(Backoff::SERVICE, || self.ledger.read_run_record(&self.run)).await
     }
 }
 

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use multibeam_model::{Epoch, RunId};
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Backoff, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::metrics::Registry;
 use multibeam_rt::replicas::Replicas;
@@ -351,7 +351,7 @@ impl Candidate {
         // After a forced takeover, the previous coordinator may have granted leases a moment ago.
         let margin = if self.take_over { ROLE_CONFIRMATION_TTL } else { Duration::ZERO };
         task.set_predecessor_lease_margin(margin);
-        let unfinished_runs = retry(Backoff::SERVICE, random, || async {
+        let unfinished_runs = retry(Backoff::SERVICE, || async {
             let (rows, _) = self.ledger.list_runs().await?;
             takeover::load_unfinished_runs(&self.ledger, rows, &self.host, margin).await
         });

@@ -10,6 +10,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use multibeam_files::files_below;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::files_server::{Files, FilesServer};
@@ -18,7 +19,6 @@ use multibeam_proto::coordinator::v1::{
 };
 use multibeam_rt::access::Peer;
 use multibeam_rt::background::spawn_for_reader;
-use multibeam_rt::walk::files_below;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

@@ -45,6 +45,12 @@ pub fn walk_tar(
     walk(Archive::new(HeaderLimitedReader { input, limit }).entries()?, limit, visit)
 }
 
+/// Normalizes an entry's path to `/` separators without `.` components; `None` if it escapes the archive.
+pub fn safe_entry_path(name: &str) -> Option<String> {
+    let parts = Vec::from_iter(name.split(['/', '\\']).filter(|part| !matches!(*part, "" | ".")));
+    (!name.starts_with(['/', '\\']) && !parts.contains(&"..")).then(|| parts.join("/"))
+}
+
 /// Like [`walk_tar`], but seeks past the content that `visit` does not read.
 pub fn walk_tar_seeking(
     input: impl Read + Seek,

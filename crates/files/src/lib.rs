@@ -1,4 +1,4 @@
-//! I/O helpers: size-limited reads, atomic file replacement, the rule for what may be replaced, tar and gzip readers,
+//! I/O helpers: size-limited reads, atomic file replacement, the rule for what may be replaced, directory walks, tar and gzip readers,
 //! and standard output and error that a slow reader cannot block.
 
 mod archive;
@@ -9,13 +9,15 @@ pub mod output;
 mod output_dir;
 mod private;
 mod read;
+mod walk;
 mod write;
 
-pub use archive::{Entry, HeaderTooLarge, walk_tar, walk_tar_seeking};
+pub use archive::{Entry, HeaderTooLarge, safe_entry_path, walk_tar, walk_tar_seeking};
 pub use archive_format::ArchiveFormat;
 pub use blocking::{BROKEN_PIPE_EXIT_STATUS, BlockingWriter};
 pub use gzip::{Gzip, skip_padding};
 pub use output_dir::{OutputDir, OutputError};
 pub use private::create_private_dir;
 pub use read::{ByteCountingReader, read_at_most, read_head};
+pub use walk::{files_below, walk};
 pub use write::{AtomicFile, PendingFile};

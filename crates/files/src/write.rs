@@ -4,7 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+
+use tempfile::TempPath;
 
 /// A file that is created or replaced as a whole. If writing fails, the earlier file stays.
 #[derive(Debug)]
@@ -23,10 +24,9 @@ pub struct AtomicFile<'a> {
 pub struct PendingFile<'a> {
     /// The open temporary file.
     pub file: File,
-    temporary: PathBuf,
+    temporary: TempPath,
     path: &'a Path,
     is_synced: bool,
-    is_committed: bool,
 }
 
 impl<'a> AtomicFile<'a> {
@@ -74,26 +74,18 @@ impl<'a> AtomicFile<'a> {
                 // owner.
                 match fs::remove_file(&temporary) {
                     Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                    _ => (options.open(&temporary)?, temporary),
+                    _ => (options.open(&temporary)?, TempPath::try_from_path(temporary)?),
                 }
             }
-            None => loop {
-                // The name may be taken: a process in another container, or a killed one, may have had the same PID.
-                let temporary = self.path.with_file_name(next_name());
-                match options.open(&temporary) {
-                    Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-                    file => break (file?, temporary),
-                }
-            },
+            None => tempfile::Builder::new()
+                .prefix(".")
+                .suffix(".part")
+                .make_in(self.path.with_file_name(""), |path| options.open(path))?
+                .into_parts(),
         };
         let Self { path, is_synced, .. } = self;
-        Ok(PendingFile { file, temporary, path, is_synced, is_committed: false })
+        Ok(PendingFile { file, temporary, path, is_synced })
     }
-}
-
-fn next_name() -> String {
-    static NEXT: AtomicU64 = AtomicU64::new(0);
-    format!(".{}-{}.part", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
 }
 
 impl PendingFile<'_> {
@@ -103,20 +95,12 @@ impl PendingFile<'_> {
             self.file.sync_all()?;
         }
         fs::rename(&self.temporary, self.path)?;
-        self.is_committed = true;
+        self.temporary.disable_cleanup(true);
         Ok(())
     }
 
     /// The path of the temporary file.
     pub fn temporary_path(&self) -> &Path {
         &self.temporary
-    }
-}
-
-impl Drop for PendingFile<'_> {
-    fn drop(&mut self) {
-        if !self.is_committed {
-            let _ = fs::remove_file(&self.temporary);
-        }
     }
 }

@@ -24,7 +24,6 @@ pub use forecast::{
 };
 pub use orders::{PendingOrders, ProcessAction};
 pub use random::SeededRng;
-pub use remaining::remaining_times;
 pub use scenario::{ClusterScenario, ProcessOverheads, Scenario, TargetScenario};
 pub use schedule::{GroupExecution, ProcessLifetime, SimulatedRun};
 pub use simulation::{ActualDurations, record_scheduler_inputs, simulate};
@@ -34,6 +33,4 @@ pub use scenario::{
     ClusterScenario as ClusterScene, Scenario as Scene, TargetScenario as TargetScene,
 };
 
-pub use {
-    remaining::remaining_times_with_throughput, scenario::Environment, throughput::Throughput,
-};
+pub use {remaining::remaining_times, scenario::Environment, throughput::Throughput};

@@ -21,18 +21,8 @@ use crate::throughput::Throughput;
 /// to report their processes after a coordinator failover.
 ///
 /// `scenario` is the run as it was planned. Only its groups and its costs are used.
+/// Where clusters run at their concurrency limit, the end of a target's parallel phase follows from `throughput`.
 pub fn remaining_times(
-    scheduler: &Scheduler,
-    scenario: &Scenario,
-    now: Moment,
-) -> Option<BTreeMap<TargetId, Duration>> {
-    remaining_times_with_throughput(&Throughput::default(), scheduler, scenario, now)
-}
-
-/// Like [`remaining_times`], except for targets whose clusters run at their concurrency limit. For those, the end of
-/// the parallel specs is estimated from the measured throughput, and only the time after that comes from the
-/// simulation.
-pub fn remaining_times_with_throughput(
     throughput: &Throughput,
     scheduler: &Scheduler,
     scenario: &Scenario,
@@ -231,8 +221,8 @@ mod tests {
             let now = Moment::default() + at;
             let scheduler =
                 Environment::default().scheduler_snapshots(scenario, durations, &[now]).remove(0);
-            let left =
-                remaining_times(&scheduler, scenario, now).expect("it is in progress")[&TARGET];
+            let left = remaining_times(&Throughput::default(), &scheduler, scenario, now)
+                .expect("it is in progress")[&TARGET];
             (left.as_secs_f64(), (end - at).as_secs_f64())
         });
         pairs.collect()
@@ -290,8 +280,8 @@ mod tests {
             }
             assert!(throughput.time_left(TARGET).is_some(), "it was saturated");
             let (scheduler, now) = (&schedulers[15], times[15]);
-            remaining_times_with_throughput(&throughput, scheduler, &scenario, now)
-                != remaining_times(scheduler, &scenario, now)
+            remaining_times(&throughput, scheduler, &scenario, now)
+                != remaining_times(&Throughput::default(), scheduler, &scenario, now)
         };
         assert!(differs(&[]));
         assert!(!differs(&[BuiltInLimit::UnknownLoad as u32]));
@@ -301,6 +291,9 @@ mod tests {
     fn there_is_no_forecast_for_a_run_without_workers() {
         let scenario = example_scenario();
         let idle = Scheduler::new(scenario.scheduler_config(), None);
-        assert_eq!(remaining_times(&idle, &scenario, Moment::default()), None);
+        assert_eq!(
+            remaining_times(&Throughput::default(), &idle, &scenario, Moment::default()),
+            None
+        );
     }
 }

@@ -329,7 +329,13 @@ impl<'a> Simulation<'a> {
                 self.result.ends.insert(target, self.elapsed());
                 self.result.verdicts.insert(target, verdict);
             }
-            Output::Event(_) | Output::AttemptLost { .. } | Output::RunEnded { .. } => {}
+            Output::Event(_)
+            | Output::AttemptLost { .. }
+            | Output::SkipRetriesEnded { .. }
+            | Output::SkipRetryRefused
+            | Output::SetAside { .. }
+            | Output::QuarantineLifted { .. }
+            | Output::RunEnded { .. } => {}
         }
     }
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use multibeam_ginkgo::render::ReportDialect;
 use multibeam_ginkgo::version::Version;
 use multibeam_runfile::MAX_PROCESSES;
-use multibeam_support::files::read_text;
+use procfs::process::Process;
 
 use crate::project::GoModule;
 
@@ -99,7 +99,6 @@ impl GinkgoRelease {
 
 /// The number of CPUs in this process's affinity mask, ignoring any quota.
 fn allowed_cpus() -> Option<NonZero<usize>> {
-    let status = read_text(Path::new("/proc/self/status")).ok()?;
-    let mask = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed:"))?;
-    NonZero::new(mask.chars().filter_map(|c| Some(c.to_digit(16)?.count_ones() as usize)).sum())
+    let mask = Process::myself().ok()?.status().ok()?.cpus_allowed?;
+    NonZero::new(mask.iter().map(|bits| bits.count_ones() as usize).sum())
 }

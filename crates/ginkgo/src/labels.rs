@@ -1,100 +1,125 @@
-//! Evaluates Ginkgo label filter expressions. It assumes that Ginkgo has already validated them.
+//! Ginkgo's label filters.
+
+mod parse;
 
 use std::collections::BTreeSet;
 
 use regex::Regex;
 
-/// The characters that end a label.
-const DELIMITERS: [char; 7] = ['&', '|', '!', ',', '(', ')', '/'];
+pub use parse::FilterError;
 
-/// The deepest nesting of groups and negations.
-const MAX_DEPTH: usize = 100;
+/// A valid label filter.
+#[derive(Debug)]
+pub struct LabelFilter(Vec<Token>);
 
-/// Whether `filter` selects a spec with these labels; `None` if the filter cannot be parsed.
-pub fn label_filter_matches(filter: &str, labels: &[String]) -> Option<bool> {
-    let mut evaluator = FilterEvaluator { unparsed: filter, labels };
-    evaluator.disjunction(0).filter(|_| evaluator.unparsed.trim().is_empty())
+/// Labels, keys, and values are normalized.
+#[derive(Debug)]
+enum Token {
+    Not,
+    And,
+    Or,
+    Open,
+    Close,
+    Label(String),
+    Regexp { start: usize, text: String },
+    Set { key: String, operation: SetOperation, values: BTreeSet<String> },
 }
 
-/// A recursive-descent parser that evaluates the filter against one spec's labels as it parses.
-struct FilterEvaluator<'a> {
-    unparsed: &'a str,
-    labels: &'a [String],
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SetOperation {
+    ContainsAny,
+    ContainsAll,
+    ConsistsOf,
+    IsSubsetOf,
+    IsEmpty,
 }
 
-impl<'a> FilterEvaluator<'a> {
-    fn disjunction(&mut self, depth: usize) -> Option<bool> {
-        let mut any_matches = false;
-        loop {
-            let mut conjunction = self.term(depth)?;
-            while self.consume("&&") {
-                conjunction &= self.term(depth)?;
-            }
-            any_matches |= conjunction;
-            if !self.consume("||") && !self.consume(",") {
-                return Some(any_matches);
-            }
-        }
+/// The value of a group, up to the current token.
+#[derive(Default)]
+struct Group {
+    has_earlier_match: bool,
+    /// Whether a term since the last `||` is false.
+    has_mismatch: bool,
+    negates_next_term: bool,
+}
+
+impl Group {
+    fn value(&self) -> bool {
+        self.has_earlier_match || !self.has_mismatch
+    }
+}
+
+impl LabelFilter {
+    /// Parses a filter, except for its regular expressions.
+    ///
+    /// # Errors
+    /// Returns the first mistake.
+    pub fn parse(filter: &str) -> Result<Self, FilterError> {
+        parse::parse(filter).map(Self)
     }
 
-    fn term(&mut self, depth: usize) -> Option<bool> {
-        if depth > MAX_DEPTH {
-            None
-        } else if self.consume("!") {
-            Some(!self.term(depth + 1)?)
-        } else if self.consume("(") {
-            self.disjunction(depth + 1).filter(|_| self.consume(")"))
-        } else if self.consume("/") {
-            let pattern = Regex::new(self.consume_until(&['/'])).ok()?;
-            self.consume("/");
-            Some(self.labels.iter().any(|label| pattern.is_match(label)))
-        } else if let Some((key, rest)) =
-            self.unparsed.split_once(": ").filter(|(key, _)| !key.contains(DELIMITERS))
-        {
-            self.unparsed = rest.trim_start();
-            self.set_operation(&normalize(key))
-        } else {
-            let required_label = normalize(self.consume_until(&DELIMITERS));
-            Some(self.labels.iter().any(|label| normalize(label) == required_label))
-        }
+    /// Whether the filter has only spaces, and so selects everything.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
-    /// Evaluates the part after `key: ` in a filter such as `Feature: containsAny {A, B}`, against the values of the
-    /// spec's `key:value` labels.
-    fn set_operation(&mut self, key: &str) -> Option<bool> {
-        let pairs = self.labels.iter().filter_map(|label| label.split_once(':'));
-        let label_values = BTreeSet::from_iter(
-            pairs
-                .filter(|(label_key, _)| normalize(label_key) == key)
-                .map(|(_, value)| normalize(value)),
-        );
-        let operation = normalize(self.consume_until(&[' ', ')']));
-        let argument = if self.consume("{") {
-            self.consume_until(&['}'])
-        } else {
-            self.consume_until(&DELIMITERS)
-        };
-        self.consume("}");
-        let operands = BTreeSet::from_iter(argument.split(',').map(normalize));
-        match operation.as_str() {
-            "isempty" => Some(label_values.is_empty()),
-            "containsany" => Some(!label_values.is_disjoint(&operands)),
-            "containsall" => Some(label_values.is_superset(&operands)),
-            "consistsof" => Some(label_values == operands),
-            "issubsetof" => Some(label_values.is_subset(&operands)),
+    /// The regular expressions, each with the index of its first character.
+    pub fn regexps(&self) -> impl Iterator<Item = (usize, &str)> {
+        self.0.iter().filter_map(|token| match token {
+            Token::Regexp { start, text } => Some((*start, text.as_str())),
             _ => None,
+        })
+    }
+
+    /// Whether the filter selects a spec with these labels; `None` if a regular expression cannot be compiled.
+    pub fn matches(&self, labels: &[String]) -> Option<bool> {
+        let (mut group, mut outer) = (Group::default(), Vec::new());
+        for token in &self.0 {
+            let term = match token {
+                Token::Label(wanted) => {
+                    Some(labels.iter().any(|label| normalize(label) == *wanted))
+                }
+                Token::Regexp { text, .. } => {
+                    let pattern = Regex::new(text).ok()?;
+                    Some(labels.iter().any(|label| pattern.is_match(label)))
+                }
+                Token::Set { key, operation, values } => Some(operation.holds(key, values, labels)),
+                Token::Close => Some(std::mem::replace(&mut group, outer.pop()?).value()),
+                Token::Open => {
+                    outer.push(std::mem::take(&mut group));
+                    None
+                }
+                Token::Not => {
+                    group.negates_next_term ^= true;
+                    None
+                }
+                Token::Or => {
+                    group = Group { has_earlier_match: group.value(), ..Group::default() };
+                    None
+                }
+                Token::And => None,
+            };
+            if let Some(term) = term {
+                group.has_mismatch |= term == std::mem::take(&mut group.negates_next_term);
+            }
         }
+        Some(group.value())
     }
+}
 
-    fn consume(&mut self, token: &str) -> bool {
-        self.unparsed.trim_start().strip_prefix(token).map(|rest| self.unparsed = rest).is_some()
-    }
-
-    fn consume_until(&mut self, delimiters: &[char]) -> &'a str {
-        let text;
-        (text, self.unparsed) =
-            self.unparsed.split_at(self.unparsed.find(delimiters).unwrap_or(self.unparsed.len()));
-        text
+impl SetOperation {
+    /// Compares `operands` with the values of the `key:value` labels.
+    fn holds(self, key: &str, operands: &BTreeSet<String>, labels: &[String]) -> bool {
+        let pairs = labels.iter().filter_map(|label| label.split_once(':'));
+        let pairs = pairs.filter(|(label_key, _)| normalize(label_key) == key);
+        let values = BTreeSet::from_iter(pairs.map(|(_, value)| normalize(value)));
+        match self {
+            Self::IsEmpty => values.is_empty(),
+            Self::ContainsAny => !values.is_disjoint(operands),
+            Self::ContainsAll => values.is_superset(operands),
+            Self::ConsistsOf => values == *operands,
+            Self::IsSubsetOf => values.is_subset(operands),
+        }
     }
 }
 
@@ -119,9 +144,15 @@ mod tests {
             ("Feature: isEmpty || a", Some(false)),
             ("Feature: containsAny ipv6 && Feature: consistsOf { SCTP, IPv6 }", Some(true)),
             ("Feature: isSubsetOf SCTP, Feature: containsAll {SCTP, DNS}", Some(false)),
+            ("!(a || !sig-network) && !!(b, sig-network)", Some(true)),
+            ("!(sig-network && !a), b", Some(false)),
             ("(a", None),
         ] {
-            assert_eq!(label_filter_matches(filter, &labels), expected, "{filter}");
+            assert_eq!(
+                LabelFilter::parse(filter).ok().and_then(|filter| filter.matches(&labels)),
+                expected,
+                "{filter}"
+            );
         }
     }
 }

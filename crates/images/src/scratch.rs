@@ -6,8 +6,9 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::path::Path;
+
+use tempfile::TempDir;
 
 use crate::error::ImageError;
 
@@ -17,7 +18,7 @@ const PREFIX: &str = ".unfinished-";
 /// A directory that is deleted on drop.
 #[derive(Debug)]
 pub struct LockedTempDir {
-    dir: PathBuf,
+    dir: TempDir,
     _lock: File,
 }
 
@@ -37,15 +38,9 @@ impl LockedTempDir {
         }
     }
 
-    /// `None` if the name is taken, or if another process deleted the directory before it was locked.
+    /// `None` if another process deleted the directory before it was locked.
     fn try_create(parent: &Path) -> io::Result<Option<Self>> {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let dir = parent.join(format!("{PREFIX}{}-{number}", std::process::id()));
-        match fs::create_dir(&dir) {
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(None),
-            created => created?,
-        }
+        let dir = TempDir::with_prefix_in(PREFIX, parent)?;
         let lock = match File::open(&dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened?,
@@ -60,15 +55,7 @@ impl LockedTempDir {
 
     /// The path of the directory.
     pub fn path(&self) -> &Path {
-        &self.dir
-    }
-}
-
-impl Drop for LockedTempDir {
-    fn drop(&mut self) {
-        if let Err(error) = fs::remove_dir_all(&self.dir) {
-            tracing::warn!(path = %self.dir.display(), %error, "cannot remove a temporary directory");
-        }
+        self.dir.path()
     }
 }
 
@@ -91,6 +78,8 @@ fn remove_abandoned_dirs(parent: &Path) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::path::PathBuf;
+
     use super::*;
 
     fn names(dir: &Path) -> Vec<PathBuf> {

@@ -65,7 +65,10 @@ pub fn job_summary_markdown(
         Vec::from_iter(targets_table(summary).iter().map(|line| line.paint(Style::PLAIN)));
     parts.push(code_block("text", &targets.join("\n")));
     parts.extend(run.notes.iter().map(|note| {
-        format!("- {}\n", code(&sanitize_line(truncate_to_bytes(note, MAX_TEXT_BYTES))))
+        format!(
+            "- {}\n",
+            code(&sanitize_line(truncate_to_bytes(&note.to_string(), MAX_TEXT_BYTES)))
+        )
     }));
     let mut out = String::new();
     for part in parts {
@@ -105,7 +108,7 @@ pub fn job_annotations(
     if annotations.is_empty() && summary.verdict != Some(Verdict::Passed) {
         let reasons = match conclusion.filter(|_| run.verdict == Some(Verdict::Passed)) {
             Some(conclusion) => conclusion.reasons(),
-            None => run.not_certifiable.clone(),
+            None => run.not_certifiable.iter().map(ToString::to_string).collect(),
         };
         annotations.push((
             headline(run, summary),

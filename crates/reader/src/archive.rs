@@ -6,6 +6,7 @@ use std::os::unix::fs::FileExt as _;
 
 use multibeam_conformance::input::{self, EntryFault, InputError};
 use multibeam_conformance::limits::{MAX_ARCHIVE_BYTES, MAX_COMPRESSION_RATIO, RATIO_EXEMPT_BYTES};
+use multibeam_files::safe_entry_path;
 use multibeam_text::shorten;
 use zip::ZipArchive;
 
@@ -100,10 +101,4 @@ fn name_at(file: &File, start: u64, header: HeaderLayout) -> io::Result<(Vec<u8>
     let rest = start + u64::from(header.size);
     file.read_exact_at(&mut name, rest)?;
     Ok((name, rest + header.length_offsets.iter().map(length).map(u64::from).sum::<u64>()))
-}
-
-/// Normalizes an entry's path to `/` separators without `.` components; `None` if it escapes the archive.
-fn safe_entry_path(name: &str) -> Option<String> {
-    let parts = Vec::from_iter(name.split(['/', '\\']).filter(|part| !matches!(*part, "" | ".")));
-    (!name.starts_with(['/', '\\']) && !parts.contains(&"..")).then(|| parts.join("/"))
 }

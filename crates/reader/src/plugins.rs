@@ -6,6 +6,7 @@ use std::collections::btree_map::Entry;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
+use multibeam_files::walk;
 use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_run_format::layout::is_single_path_component;
@@ -84,17 +85,11 @@ pub fn result_files(
     record: &PluginJson,
     node: &str,
 ) -> Result<Vec<PathBuf>, ReadError> {
-    let (mut files, mut pending) = (Vec::new(), vec![plugin.join(PLUGIN_RESULTS_DIR).join(node)]);
-    while let Some(directory) = pending.pop() {
-        for entry in fs::read_dir(&directory).map_err(ReadError::io(&directory))? {
-            let entry = entry.map_err(ReadError::io(&directory))?;
-            let (path, kind) =
-                (entry.path(), entry.file_type().map_err(ReadError::io(&directory))?);
-            if kind.is_dir() {
-                pending.push(path);
-            } else if kind.is_file() && record.is_result_file(&file_name_lossy(&path)) {
-                files.push(path);
-            }
+    let (mut files, directory) = (Vec::new(), plugin.join(PLUGIN_RESULTS_DIR).join(node));
+    for entry in walk(&directory) {
+        let entry = entry.map_err(|error| ReadError::io(&directory)(error.into()))?;
+        if entry.file_type().is_file() && record.is_result_file(&file_name_lossy(entry.path())) {
+            files.push(entry.into_path());
         }
         if files.len() > MAX_RUN_FILES {
             return Err(ReadError::file(
@@ -103,7 +98,6 @@ pub fn result_files(
             ));
         }
     }
-    files.sort();
     Ok(files)
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::disposition::SpecDisposition;
-use multibeam_ginkgo::labels::label_filter_matches;
+use multibeam_ginkgo::labels::LabelFilter;
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_ginkgo::spec::SpecState;
 pub use multibeam_ginkgo::terms::{SpecPatternMatcher, split_alternatives};
@@ -153,12 +153,11 @@ impl SpecRoster {
             non_name_filters: others.filter(|filter| !filter.is_empty()).cloned().collect(),
             ..Filters::default()
         };
+        let filter = LabelFilter::parse(&config.label_filter).ok();
+        let filter = filter.filter(|filter| !filter.is_empty() && config.focus_files.is_empty());
         self.unselected_by_labels.retain(|labels, _| {
-            config.focus_files.is_empty()
-                && label_filter_matches(
-                    &config.label_filter,
-                    &[&labels[..], &suite.suite_labels].concat(),
-                ) == Some(true)
+            let labels = [&labels[..], &suite.suite_labels].concat();
+            filter.as_ref().and_then(|filter| filter.matches(&labels)) == Some(true)
         });
     }
 

@@ -1,11 +1,13 @@
 //! Unpacks CI artifact archives (zip, and plain or compressed tar), and finds the runs in them.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
-use std::os::unix::fs::DirBuilderExt as _;
-use std::path::{Component, Path, PathBuf};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 
+use multibeam_files::safe_entry_path;
 use multibeam_text::format_error_chain;
+use tempfile::TempDir;
 
 use crate::archive::visit_archive_files;
 use crate::error::{ReadError, Warning};
@@ -68,15 +70,12 @@ impl Unpacker {
     }
 
     fn write(&mut self, name: &str, content: &mut dyn Read, destination: &Path) -> io::Result<()> {
-        let mut path = destination.to_owned();
-        for part in Path::new(name).components() {
-            match part {
-                Component::Normal(part) if part == ".multibeam" => return Ok(()),
-                Component::Normal(part) => path.push(part),
-                Component::CurDir => {}
-                _ => return Err(io::Error::other(format!("the path {name:?} leads out of it"))),
-            }
+        let name = safe_entry_path(name)
+            .ok_or_else(|| io::Error::other(format!("the path {name:?} leads out of it")))?;
+        if name.split('/').any(|part| part == ".multibeam") {
+            return Ok(());
         }
+        let path = destination.join(name);
         let remaining_bytes = MAX_UNPACKED_BYTES.saturating_sub(self.bytes);
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
         self.bytes += io::copy(&mut content.take(remaining_bytes + 1), &mut File::create(path)?)?;
@@ -99,7 +98,7 @@ pub struct UnpackedRuns {
     /// Files in the archives that were skipped or are ambiguous.
     pub warnings: Vec<Warning>,
     unpacker: Unpacker,
-    directories: Vec<ScratchDir>,
+    directories: Vec<TempDir>,
 }
 
 impl UnpackedRuns {
@@ -129,9 +128,13 @@ impl UnpackedRuns {
             let error = io::Error::other("it is nested too deeply in archives");
             return Err(ReadError::io(archive)(error));
         }
-        let scratch = ScratchDir::new().map_err(ReadError::io(archive))?;
+        let scratch = tempfile::Builder::new()
+            .prefix("multibeam-")
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir()
+            .map_err(ReadError::io(archive))?;
         // If a run's files are at the top level of the archive, this serves as the run's directory.
-        let root = scratch.0.join(archive.file_name().unwrap_or(Path::new("run").as_os_str()));
+        let root = scratch.path().join(archive.file_name().unwrap_or(Path::new("run").as_os_str()));
         self.directories.push(scratch);
         let unpacked = fs::create_dir(&root).and_then(|()| self.unpacker.unpack(archive, &root));
         unpacked.map_err(ReadError::io(archive))?;
@@ -142,30 +145,6 @@ impl UnpackedRuns {
         self.warnings.extend(discovered.warnings);
         let mut places = discovered.places.iter();
         places.try_fold(false, |any, place| Ok(self.add_at_depth(place, depth + 1)? || any))
-    }
-}
-
-/// A private temporary directory. `tempfile` is avoided because this crate must not depend on randomness.
-#[derive(Debug)]
-struct ScratchDir(PathBuf);
-
-impl ScratchDir {
-    fn new() -> io::Result<Self> {
-        let mut number = 0_u64;
-        loop {
-            let path =
-                std::env::temp_dir().join(format!("multibeam-{}-{number}", std::process::id()));
-            match DirBuilder::new().mode(0o700).create(&path) {
-                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
-                created => return created.map(|()| Self(path)),
-            }
-        }
-    }
-}
-
-impl Drop for ScratchDir {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
     }
 }
 

@@ -4,7 +4,13 @@ use std::error::Error;
 use std::future::Future;
 use std::time::Duration;
 
+use multibeam_text::causes;
 use tonic::{Code, Status};
+use tower::retry::backoff::{Backoff as _, ExponentialBackoffMaker, MakeBackoff as _};
+use tower::util::rng::HasherRng;
+
+/// After this many failures, every backoff has reached its longest wait.
+const MAX_DOUBLINGS: u32 = 20;
 
 /// Delays that grow exponentially from `min` to `max`, plus random jitter.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -12,28 +18,6 @@ pub struct Backoff {
     min: Duration,
     max: Duration,
     jitter: f64,
-}
-
-/// A backoff that would not work.
-#[derive(Clone, Copy, Debug, PartialEq, thiserror::Error)]
-pub enum InvalidBackoff {
-    /// Retries without a wait would keep a CPU busy.
-    #[error("the shortest wait is zero, expected more")]
-    ZeroMin,
-    /// The bounds are the wrong way round.
-    #[error("the longest wait ({max:?}) is shorter than the shortest ({min:?})")]
-    MaxBelowMin {
-        /// The shortest wait.
-        min: Duration,
-        /// The longest wait.
-        max: Duration,
-    },
-    /// The jitter is out of range.
-    #[error("the jitter is {jitter}, expected 0 to 1")]
-    Jitter {
-        /// The jitter.
-        jitter: f64,
-    },
 }
 
 impl Backoff {
@@ -46,33 +30,21 @@ impl Backoff {
     pub(crate) const REPLICAS: Self = Self { max: Duration::from_secs(2), ..Self::SERVICE };
 
     /// Creates a backoff whose waits start at `min` and double each time up to `max`. Each wait is randomly lengthened
-    /// by a fraction of at most `jitter`, so 0.5 adds up to 50%.
-    ///
-    /// # Errors
-    /// Bounds that contradict each other, a `min` of zero, or a `jitter` that is not between 0 and 1.
-    pub fn new(min: Duration, max: Duration, jitter: f64) -> Result<Self, InvalidBackoff> {
-        if min.is_zero() {
-            Err(InvalidBackoff::ZeroMin)
-        } else if max < min {
-            Err(InvalidBackoff::MaxBelowMin { min, max })
-        } else if !(0.0..=1.0).contains(&jitter) {
-            Err(InvalidBackoff::Jitter { jitter })
-        } else {
-            Ok(Self { min, max, jitter })
+    /// by a fraction of at most `jitter`, so 0.5 adds up to 50%, but never beyond `max`.
+    pub const fn new(min: Duration, max: Duration, jitter: f64) -> Self {
+        Self { min, max, jitter }
+    }
+
+    /// The wait after failure number `failures` (from 0).
+    pub fn delay(&self, failures: u32) -> Duration {
+        let maker =
+            ExponentialBackoffMaker::new(self.min, self.max, self.jitter, HasherRng::default());
+        let mut waits = maker.expect("backoffs are constants with valid bounds").make_backoff();
+        for _ in 0..failures.min(MAX_DOUBLINGS) {
+            drop(waits.next_backoff());
         }
+        waits.next_backoff().deadline() - tokio::time::Instant::now()
     }
-
-    /// The wait after failure number `failures` (from 0); `random` is in `0.0..1.0`.
-    pub fn delay(&self, failures: u32, random: f64) -> Duration {
-        let factor = 2_u32.saturating_pow(failures.min(31));
-        let base = self.min.saturating_mul(factor).min(self.max);
-        base + base.mul_f64(self.jitter * random.clamp(0.0, 1.0))
-    }
-}
-
-/// A low-quality random number in `0.0..1.0`, suitable only for jitter.
-pub fn random() -> f64 {
-    (crate::random::bits() >> 11) as f64 / (1_u64 << 53) as f64
 }
 
 /// Whether a retry can help.
@@ -152,24 +124,12 @@ pub fn root_cause_message(status: &Status) -> String {
     }
 }
 
-/// `error` and its chain of causes. Includes an error that is wrapped in an `io::Error`, which `source()` would skip.
-fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
-    std::iter::successors(Some(error), |&error| match error.downcast_ref::<std::io::Error>() {
-        Some(io) => io.get_ref().map(|inner| inner as &(dyn Error + 'static)),
-        None => error.source(),
-    })
-}
-
 /// Calls `operation` until it succeeds or fails permanently, and waits in between as `backoff` says. There is
 /// no time limit: the caller sets a timeout or drops the future.
 ///
 /// # Errors
 /// The first error that a retry cannot help.
-pub async fn retry<T, E, F>(
-    backoff: Backoff,
-    mut random: impl FnMut() -> f64,
-    mut operation: impl FnMut() -> F,
-) -> Result<T, E>
+pub async fn retry<T, E, F>(backoff: Backoff, mut operation: impl FnMut() -> F) -> Result<T, E>
 where
     F: Future<Output = Result<T, E>>,
     E: Recover + std::fmt::Display,
@@ -180,7 +140,7 @@ where
             Ok(value) => return Ok(value),
             Err(error) if error.recovery() == Recovery::GiveUp => return Err(error),
             Err(error) => {
-                let delay = backoff.delay(failures, random());
+                let delay = backoff.delay(failures);
                 tracing::debug!(%error, failures, ?delay, "trying again");
                 tokio::time::sleep(delay).await;
                 failures = failures.saturating_add(1);
@@ -195,34 +155,16 @@ mod tests {
 
     const SEC: Duration = Duration::from_secs(1);
 
-    #[test]
-    fn invalid_settings_are_refused() {
-        assert_eq!(Backoff::new(Duration::ZERO, SEC, 0.0), Err(InvalidBackoff::ZeroMin));
-        assert_eq!(
-            Backoff::new(2 * SEC, SEC, 0.0),
-            Err(InvalidBackoff::MaxBelowMin { min: 2 * SEC, max: SEC })
-        );
-        for jitter in [-0.1, 1.1, f64::INFINITY] {
-            assert_eq!(Backoff::new(SEC, SEC, jitter), Err(InvalidBackoff::Jitter { jitter }));
+    #[tokio::test(start_paused = true)]
+    async fn waits_double_up_to_the_longest_and_jitter_only_lengthens() {
+        let waits =
+            |jitter| [0, 1, 2, 3, u32::MAX].map(|n| Backoff::new(SEC, 6 * SEC, jitter).delay(n));
+        let plain = waits(0.0);
+        assert_eq!(plain, [1, 2, 4, 6, 6].map(Duration::from_secs));
+        for (wait, plain) in waits(0.5).into_iter().zip(plain) {
+            assert!((plain..=plain.mul_f64(1.5).min(6 * SEC)).contains(&wait), "{wait:?}");
         }
-        assert!(Backoff::new(SEC, SEC, f64::NAN).is_err());
-        assert!(Backoff::new(SEC, SEC, 1.0).is_ok());
-    }
-
-    #[test]
-    fn waits_double_up_to_the_longest_and_jitter_only_lengthens() {
-        let backoff = Backoff::new(SEC, 6 * SEC, 0.5).unwrap();
-        let waits: Vec<u64> = (0..5).map(|n| backoff.delay(n, 0.0).as_secs()).collect();
-        assert_eq!(waits, [1, 2, 4, 6, 6]);
-        assert_eq!(backoff.delay(u32::MAX, 1.0), 9 * SEC);
-        assert_eq!(backoff.delay(0, 7.0), Duration::from_millis(1500));
-    }
-
-    #[test]
-    fn random_numbers_differ_and_stay_in_range() {
-        let numbers: Vec<f64> = (0..100).map(|_| random()).collect();
-        assert!(numbers.iter().all(|n| (0.0..1.0).contains(n)));
-        assert!(numbers.windows(2).any(|pair| pair[0] != pair[1]));
+        assert!((0..20).any(|_| waits(0.5) != plain));
     }
 
     #[test]
@@ -256,29 +198,21 @@ mod tests {
     async fn tries_again_until_it_succeeds_or_cannot() {
         let start = tokio::time::Instant::now();
         let mut failures_left = 3;
-        let backoff = Backoff::new(SEC, 60 * SEC, 0.0).unwrap();
-        let result = retry(
-            backoff,
-            || 0.0,
-            || {
-                failures_left -= 1;
-                let result =
-                    if failures_left == 0 { Ok(7) } else { Err(Status::unavailable("not yet")) };
-                async move { result }
-            },
-        );
+        let backoff = Backoff::new(SEC, 60 * SEC, 0.0);
+        let result = retry(backoff, || {
+            failures_left -= 1;
+            let result =
+                if failures_left == 0 { Ok(7) } else { Err(Status::unavailable("not yet")) };
+            async move { result }
+        });
         assert_eq!(result.await.unwrap(), 7);
         assert_eq!(start.elapsed(), 3 * SEC);
 
         let mut calls = 0;
-        let result: Result<(), _> = retry(
-            backoff,
-            || 0.0,
-            || {
-                calls += 1;
-                async { Err(Status::invalid_argument("never")) }
-            },
-        )
+        let result: Result<(), _> = retry(backoff, || {
+            calls += 1;
+            async { Err(Status::invalid_argument("never")) }
+        })
         .await;
         assert_eq!(result.unwrap_err().code(), Code::InvalidArgument);
         assert_eq!(calls, 1);

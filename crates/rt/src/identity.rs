@@ -152,7 +152,7 @@ impl fmt::Display for Identity {
 
 /// Percent-encodes all but RFC 3986's unreserved characters.
 pub(crate) fn percent_encode_name(text: &str) -> String {
-    multibeam_text::percent_encode(text, b"-._~")
+    multibeam_text::percent_encode(text)
 }
 
 fn percent_decode(text: &str) -> Option<String> {

@@ -27,7 +27,6 @@ pub mod telemetry;
 pub mod tls;
 pub mod trace;
 pub mod uds;
-pub mod walk;
 
 mod layer;
 mod transport;

@@ -20,7 +20,7 @@ use tonic::{Code, Status};
 
 pub use self::refusals::{Refusals, is_server_fault};
 use crate::admin::ReadinessLatch;
-use crate::backoff::{Backoff, random};
+use crate::backoff::Backoff;
 use crate::endpoints::Endpoints;
 
 /// How long a server may be silent before the next one is asked as well.
@@ -233,7 +233,7 @@ impl Replicas {
                 }
                 servers.iter_mut().for_each(|server| server.was_asked_this_round = false);
                 rounds += 1;
-                Backoff::REPLICAS.delay(rounds - 1, random())
+                Backoff::REPLICAS.delay(rounds - 1)
             };
             tokio::select! {
                 biased;

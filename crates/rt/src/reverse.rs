@@ -24,7 +24,7 @@ use tokio_stream::Stream;
 use tonic::transport::server::Connected;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
 
-use crate::backoff::{Backoff, random};
+use crate::backoff::Backoff;
 use crate::endpoints::{Dial, Endpoints};
 use crate::identity::Identity;
 use crate::tasks::Spawner;
@@ -249,7 +249,7 @@ impl ReverseConnector {
                 }
             }
             if failures > 0 {
-                tokio::time::sleep(Backoff::SERVICE.delay(failures - 1, random())).await;
+                tokio::time::sleep(Backoff::SERVICE.delay(failures - 1)).await;
             }
         }
     }

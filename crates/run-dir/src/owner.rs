@@ -118,7 +118,7 @@ impl RunDirOwner {
         }
     }
 
-    /// An owner that takes no lock. For private temporary directories, and for the APIs of earlier releases.
+    /// An owner that takes no lock. For private temporary directories.
     pub fn unlocked(path: &Path) -> Self {
         Self::new(&RunDirectory::at(path), Phase::Ended, false, None)
     }

@@ -1,9 +1,11 @@
 //! Writes reproducible `.tar.gz` archives, whose bytes depend only on their content and one timestamp.
 
-use std::io::{self, Read, Write};
+use std::cell::Cell;
+use std::io::{Read, Write};
 
 use flate2::write::GzEncoder;
 use flate2::{Compression, GzBuilder};
+use multibeam_files::ByteCountingReader;
 
 use crate::error::ExportError;
 use crate::input::ArchiveInput;
@@ -43,13 +45,10 @@ impl<W: Write> Archive<W> {
     /// # Errors
     /// When the file cannot be read or does not have the expected length, or the output cannot be written.
     pub fn add_file(&mut self, path: &str, input: ArchiveInput<'_>) -> Result<(), ExportError> {
-        let mut bytes_read = 0;
-        let content = CountingReader {
-            inner: (&mut *input.content).take(input.bytes),
-            bytes_read: &mut bytes_read,
-        };
+        let bytes_read = Cell::new(0);
+        let content = ByteCountingReader((&mut *input.content).take(input.bytes), &bytes_read);
         self.add(path, input.bytes, content)?;
-        input.check_length(bytes_read)
+        input.check_length(bytes_read.get())
     }
 
     fn add(&mut self, path: &str, bytes: u64, content: impl Read) -> Result<(), ExportError> {
@@ -69,19 +68,5 @@ impl<W: Write> Archive<W> {
     /// When the output cannot be written.
     pub fn end(self) -> Result<(), ExportError> {
         Ok(self.out.into_inner()?.finish()?.flush()?)
-    }
-}
-
-/// Counts the bytes that are read.
-struct CountingReader<'a, R> {
-    inner: R,
-    bytes_read: &'a mut u64,
-}
-
-impl<R: Read> Read for CountingReader<'_, R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.inner.read(buffer)?;
-        *self.bytes_read += u64::try_from(read).unwrap_or_default();
-        Ok(read)
     }
 }

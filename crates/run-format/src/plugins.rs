@@ -17,9 +17,6 @@ use crate::run_json::RunJson;
 /// The subdirectory of a target that holds one directory per plugin.
 pub const PLUGINS: &str = "plugins";
 
-/// Why a run without a suite cannot be certified. In `run.json`, this text is also what marks such a run.
-pub const ONLY_PLUGINS_REASON: &str = "only plugins ran";
-
 /// The summary of a plugin.
 pub const PLUGIN_JSON: &str = "plugin.json";
 
@@ -235,7 +232,10 @@ mod tests {
         .unwrap();
         let rest = run.for_certificate();
         assert_eq!(rest.targets, run.targets[1..]);
-        assert_eq!(rest.not_certifiable, ["lost: incomplete"]);
+        assert_eq!(
+            serde_json::json!(rest.not_certifiable),
+            serde_json::json!(["lost: incomplete"])
+        );
         let alone = RunJson { targets: run.targets[..1].to_vec(), ..run };
         assert_eq!(alone.for_certificate(), alone);
     }

@@ -14,6 +14,7 @@ use multibeam_model::{SpecState, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::layout::is_single_path_component;
+use crate::remark::Remark;
 use crate::stored::is_forced_stop;
 
 /// The `cause` of a target whose run was stopped.
@@ -24,7 +25,7 @@ pub(crate) const RUN_JSON_FORMAT: u32 = 1;
 
 /// The contents of `run.json`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
 pub struct RunJson {
     /// `RUN_JSON_FORMAT`.
     pub format: u32,
@@ -41,10 +42,10 @@ pub struct RunJson {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<RunMode>,
     /// Why the results cannot be used for certification; empty when they can.
-    pub not_certifiable: Vec<String>,
+    pub not_certifiable: Vec<Remark>,
     /// Notes for a reviewer. They do not prevent certification.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
+    pub notes: Vec<Remark>,
     /// When the run was created.
     pub started: GoTime,
     /// When the run ended.

@@ -15,9 +15,10 @@ use multibeam_conformance::{
 use multibeam_model::tested_clusters::SEVERAL_BUILDS_REASON;
 use multibeam_model::{SpecState, outcome};
 use multibeam_reader::RunResults;
+use multibeam_run_format::Remark;
+use multibeam_run_format::RemarkKind;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, REQUIRED_TESTS};
 use multibeam_run_format::run_json::SpecsJson;
-use multibeam_run_format::stored::REQUIRED_TESTS_UNKNOWN_NOTE;
 use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_shards::Shard;
 use multibeam_support::cache;
@@ -66,7 +67,7 @@ impl CertificationObstacle {
 impl fmt::Display for CertificationObstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Shard(shard) => f.write_str(&shard.not_certifiable_reason()),
+            Self::Shard(shard) => Remark::shard(shard).fmt(f),
             Self::Repeated => f.write_str("it runs its specs several times"),
             Self::SkippedIdleWaits => f.write_str("it had --skip-idle-waits"),
             Self::Rerun(other) => write!(f, "it repeats the failures of run {other}"),
@@ -251,20 +252,20 @@ pub(crate) fn read_certification_answers(directory: &Path) -> Vec<CertificationA
 pub fn record_certification_answers(run: &mut RunJson, directory: &Path) {
     let answers = certification_answers(run, directory, Vec::new());
     run.require_certification_request(!answers.iter().any(CertificationAnswer::is_certifiable));
-    run.notes.retain(|note| !note.contains(REQUIRED_TESTS_UNKNOWN_NOTE));
+    run.notes.retain(|note| note.kind != RemarkKind::RequiredTestsUnknown);
     for answer in answers {
-        let with_target_prefix = |text: &str| format!("{}: {text}", answer.target);
         // A verdict or a setting of the target is a reason that stays. Otherwise the answer is the only reason.
         let target = run.targets.iter().find(|target| target.name == answer.target);
         if let Some(target) = target.filter(|target| !has_fixed_obstacle(run, target)) {
-            run.not_certifiable.retain(|reason| target.strip_name_prefix(reason).is_none());
+            run.not_certifiable.retain(|reason| !reason.is_about(target));
             let reason = format!("{}: {}", answer.headline(), answer.details().join("; "));
-            run.not_certifiable
-                .extend((!answer.is_certifiable()).then(|| with_target_prefix(&reason)));
+            run.not_certifiable.extend(
+                (!answer.is_certifiable()).then(|| Remark::new(reason).about(&target.name)),
+            );
         }
         if answer.verification.as_ref().is_some_and(VerificationReport::uses_suite_list) {
-            let note = format!("{REQUIRED_TESTS_UNKNOWN_NOTE} (hint: {OFFICIAL_LIST_HINT})");
-            run.notes.push(with_target_prefix(&note));
+            run.notes
+                .push(Remark::required_tests_unknown(OFFICIAL_LIST_HINT).about(&answer.target));
         }
     }
 }

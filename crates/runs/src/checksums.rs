@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use multibeam_files::walk;
 use multibeam_reader::checksums::{
     CHECKSUMS_FILE, COMMAND_JOB_FILE, Checksums, ERROR_MARKER_FILE, is_essential_file, sha256,
 };
@@ -59,19 +60,17 @@ pub(crate) fn add_missing_checksums(
     let run_dir = dir_lock.path();
     let mut checksums = Checksums::read(run_dir).map_err(io::Error::other)?;
     let targets = results.summary.targets.iter().map(|target| target.dir.as_str());
-    let mut pending =
-        Vec::from_iter(CHECKSUMMED_FILES.into_iter().chain(targets).map(str::to_owned));
-    while let Some(name) = pending.pop() {
-        let path = run_dir.join(&name);
-        let Ok(metadata) = path.symlink_metadata() else { continue };
-        if metadata.is_dir() {
-            for entry in fs::read_dir(&path)? {
-                let entry = entry?.file_name();
-                let entry = entry.to_str().filter(|entry| !entry.starts_with('.'));
-                pending.extend(entry.map(|entry| format!("{name}/{entry}")));
+    let roots = CHECKSUMMED_FILES.into_iter().chain(targets).map(|name| run_dir.join(name));
+    for root in roots.filter(|root| root.symlink_metadata().is_ok()) {
+        let entries = walk(&root).min_depth(0).follow_root_links(false).into_iter();
+        for entry in entries.filter_entry(|entry| entry.depth() == 0 || !entry.is_hidden()) {
+            let entry = entry?;
+            let name = entry.path().strip_prefix(run_dir).ok().and_then(Path::to_str);
+            if let Some(name) = name.filter(|name| entry.file_type().is_file() && is_portable(name))
+                && !checksums.files.contains_key(name)
+            {
+                checksums.files.insert(name.to_owned(), sha256(File::open(entry.path())?)?);
             }
-        } else if metadata.is_file() && is_portable(&name) && !checksums.files.contains_key(&name) {
-            checksums.files.insert(name, sha256(File::open(path)?)?);
         }
     }
     write_checksum_file(run_dir, &checksums)

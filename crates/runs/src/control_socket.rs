@@ -9,6 +9,7 @@ use multibeam_rt::uds;
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
+use procfs::process::Process;
 use tokio::time::sleep;
 use tonic::Status;
 use tonic::transport::Channel;
@@ -66,8 +67,8 @@ pub(super) async fn wait_for_suspension(directory: &RunDirectory) -> Error {
     let Ok(Some(pid)) = uds::listener_pid(&directory.socket()).await else {
         return pending().await;
     };
-    let status = || std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    while !status().contains("\nState:\tT") {
+    let status = || Process::new(pid)?.status();
+    while !status().is_ok_and(|status| status.state.starts_with('T')) {
         sleep(POLL_INTERVAL).await;
     }
     Error::environment(format!("run {} is suspended", directory.name()))

@@ -19,7 +19,7 @@ use multibeam_support::notice::Notices;
 
 use crate::read::RunResults;
 
-pub use sonobuoy::{sonobuoy_archive, write_sonobuoy_archive};
+pub use sonobuoy::sonobuoy_archive;
 
 /// Writes a target's results as a TestGrid and Prow build below `output_dir`, and returns the build's directory.
 ///

@@ -16,7 +16,7 @@ use multibeam_run_format::context::{CONTEXT_JSON, ClusterFacts, SkipWithReason, 
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::files::{MAX_TEXT, read_limited, write_error, write_json};
 use multibeam_support::notice::Notices;
-use tonic::{Code, Status, Streaming};
+use tonic::{Status, Streaming};
 
 use crate::fetch::fetch_summary;
 use crate::grpc::served::RunClient;
@@ -120,8 +120,7 @@ pub(crate) fn read_lost_worker_files(target_dir: &Path) -> Option<OmittedFiles> 
 
 /// A stream of the files that workers uploaded for a target.
 struct WorkerFileStream {
-    /// `None` if the coordinator is too old to have files.
-    files: Option<Streaming<TargetFile>>,
+    files: Streaming<TargetFile>,
     /// Complete only after the last file has been read.
     collector: FactsCollector,
 }
@@ -140,18 +139,14 @@ impl WorkerFileStream {
     ) -> Result<Self, Status> {
         let mut client = FilesClient::new(run_client.endpoints.clone())
             .max_decoding_message_size(MAX_MESSAGE_BYTES);
-        let files = match client.get(GetFilesRequest { run: run_client.run.clone(), target }).await
-        {
-            Err(status) if status.code() == Code::Unimplemented => None,
-            response => Some(response?.into_inner()),
-        };
+        let files =
+            client.get(GetFilesRequest { run: run_client.run.clone(), target }).await?.into_inner();
         Ok(Self { files, collector: FactsCollector::new(skips) })
     }
 
     /// Returns the next file. Files with cluster facts go to `collector` instead of being returned.
     async fn next(&mut self) -> Result<Option<TargetFile>, Status> {
-        let Some(files) = &mut self.files else { return Ok(None) };
-        while let Some(file) = files.message().await? {
+        while let Some(file) = self.files.message().await? {
             if !self.collector.record(&file) {
                 return Ok(Some(file));
             }

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use multibeam_ginkgo::report::FailedProcess;
 use multibeam_model::outcome::Verdict;
+use multibeam_run_format::Remark;
 use multibeam_run_format::layout::E2E_LOG;
 use multibeam_run_format::problem::Problem;
 use multibeam_run_format::run_json::FailedProcessJson;
@@ -35,7 +36,7 @@ pub(super) fn add_to_summary(run: &mut RunJson, directory: &Path) {
     for (index, reason) in read_masked_failures(run, directory) {
         let target = &mut run.targets[index];
         if target.verdict == Some(Verdict::Passed) {
-            run.not_certifiable.push(format!("{}: {}", target.name, Verdict::Failed));
+            run.not_certifiable.push(Remark::not_passed(Some(Verdict::Failed)).about(&target.name));
         }
         (target.verdict, run.verdict) =
             (at_least_failed(target.verdict), at_least_failed(run.verdict));

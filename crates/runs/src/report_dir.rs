@@ -6,12 +6,12 @@ use std::io;
 use std::path::PathBuf;
 
 use multibeam_coordinator::files::folder::SUITE_FILES_DIRECTORY;
+use multibeam_files::files_below;
 use multibeam_ginkgo::argv::given::{
     COMPLETE_JSON, COMPLETE_JUNIT, junit_name, last_flag_value, wants_complete_reports,
 };
 use multibeam_ginkgo::render::junit;
 use multibeam_model::run::RunSpec;
-use multibeam_rt::walk::files_below;
 use multibeam_run_format::RunJson;
 use multibeam_run_format::layout::{JUNIT, REPORT_JSON, RunDirectory};
 use multibeam_support::error::{Error, ErrorKind};

@@ -10,6 +10,7 @@ use std::time::Duration;
 use multibeam_aggregator::LedgerHandle;
 use multibeam_aggregator::render::read_tested_clusters;
 use multibeam_aggregator::services::results_server;
+use multibeam_files::walk;
 use multibeam_model::RunId;
 use multibeam_model::record::RunRecord;
 use multibeam_model::tested_clusters::TestedClusters;
@@ -222,15 +223,13 @@ fn copy_non_ledger_files(
 
 /// Copies directories and regular files, without their modes.
 fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
-    let mut entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
     // Copy files before subdirectories. A ledger has a top-level file that records its last write, and keeps its data
     // in subdirectories. If the ledger is in use, this order ensures that the copied data includes that write.
-    entries.sort_by_key(|entry| entry.path().is_dir());
-    for entry in entries {
-        let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
+    for entry in walk(from).sort_by_key(|entry| entry.file_type().is_dir()) {
+        let entry = entry?;
+        let (kind, to) = (entry.file_type(), to.join(entry.relative_path()));
         if kind.is_dir() {
             fs::create_dir_all(&to)?;
-            copy_tree(&entry.path(), &to)?;
         } else if kind.is_file() {
             io::copy(&mut File::open(entry.path())?, &mut File::create(to)?)?;
         }

@@ -4,11 +4,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use multibeam_files::files_below;
 use multibeam_proto::control::Empty;
 use multibeam_reader::RunResults;
 use multibeam_reader::checksums::CHECKSUMS_FILE;
 use multibeam_reader::own::{determine_run_state, is_from_other_tool};
-use multibeam_rt::walk::files_below;
 use multibeam_run_dir::{Activity, Phase, RunDirOwner};
 use multibeam_run_format::layout::{HTML_REPORT, RunDirectory};
 use multibeam_run_format::summary::RunState;

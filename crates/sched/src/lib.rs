@@ -73,7 +73,6 @@ use multibeam_model::{
 };
 
 pub use hints::Hints;
-pub use messages::SchedulerNotice;
 pub use messages::{Input, Order, Output};
 pub use policy::limit::ConcurrencyBounds;
 use state::availability::AvailabilityTable;
@@ -153,8 +152,8 @@ impl Scheduler {
     }
 
     /// For a target with several clusters, enables health tracking and the retry of self-skipped groups on the other
-    /// clusters. Call this method before [`Input::TargetPrepared`]. From then on, call [`Scheduler::note_skip`],
-    /// [`Scheduler::note_attempt_record`], and [`Scheduler::take_notices`].
+    /// clusters. Call this method before [`Input::TargetPrepared`]. From then on, call [`Scheduler::note_skip`] and
+    /// [`Scheduler::note_attempt_record`].
     pub fn enable_cluster_tracking(
         &mut self,
         id: TargetId,
@@ -201,17 +200,6 @@ impl Scheduler {
     /// suite.
     pub fn ignores_suite_node_failures(&self, process: ProcessId) -> bool {
         self.run.ignores_node_failures(process)
-    }
-
-    /// Returns the notices since the last call.
-    pub fn take_notices(&mut self) -> Vec<SchedulerNotice> {
-        for (&target, state) in &mut self.run.targets {
-            let ended = state.ended_skip_retries.drain(..);
-            self.run
-                .notices
-                .extend(ended.map(|group| SchedulerNotice::SkipRetriesEnded { target, group }));
-        }
-        std::mem::take(&mut self.run.notices)
     }
 
     /// Whether a worker is shutting down. Such a worker ignores all orders except those that tear down its suite
@@ -261,6 +249,7 @@ impl Scheduler {
         out: &mut Vec<Output>,
     ) {
         self.run.handle_load_sample(now, worker, load, out);
+        self.run.emit_notices(out);
     }
 
     /// Sets how many processes a cluster can run once all its workers have joined. Suites get this number as Ginkgo's
@@ -274,6 +263,7 @@ impl Scheduler {
     /// Handles one input and appends the resulting outputs. `now` never decreases.
     pub fn handle(&mut self, now: Moment, input: Input, out: &mut Vec<Output>) {
         self.run.handle(now, input, out);
+        self.run.emit_notices(out);
     }
 
     /// When [`Input::Tick`] is due at the latest; `None` if no timer is pending.

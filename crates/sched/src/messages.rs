@@ -174,6 +174,32 @@ pub enum Output {
         /// Why groups were not run, if any were not.
         cause: Option<NotRunCause>,
     },
+    /// A group with self-skipped specs will not be retried on any further cluster.
+    SkipRetriesEnded {
+        /// The target.
+        target: TargetId,
+        /// The group.
+        group: GroupId,
+    },
+    /// A self-skipped group cannot be retried on another cluster, because the ledger's format is too old to store a
+    /// second result.
+    SkipRetryRefused,
+    /// A cluster is quarantined: it gets only the work that no other can do.
+    SetAside {
+        /// The target.
+        target: TargetId,
+        /// The cluster.
+        cluster: ClusterId,
+        /// A message for users.
+        reason: String,
+    },
+    /// A cluster is no longer quarantined.
+    QuarantineLifted {
+        /// The target.
+        target: TargetId,
+        /// The cluster.
+        cluster: ClusterId,
+    },
     /// All targets are over. The caller commits `EndRun`. No output follows.
     RunEnded {
         /// The worst of the targets' verdicts.
@@ -190,19 +216,4 @@ pub struct Order {
     pub process: ProcessId,
     /// The order.
     pub order: ProcessOrder,
-}
-
-/// A notification about cluster health or skipped groups. The caller handles it after the outputs of its step.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the variants explain their fields")]
-pub enum SchedulerNotice {
-    /// A group with self-skipped specs will not be retried on any further cluster.
-    SkipRetriesEnded { target: TargetId, group: GroupId },
-    /// A self-skipped group cannot be retried on another cluster, because the ledger's format is too old to store a
-    /// second result.
-    SkipRetryRefused,
-    /// A cluster is quarantined: it gets only the work that no other can do. The reason is a message for users.
-    SetAside { target: TargetId, cluster: ClusterId, reason: String },
-    /// A cluster is no longer quarantined.
-    QuarantineLifted { target: TargetId, cluster: ClusterId },
 }

@@ -24,7 +24,7 @@ use multibeam_support::location::Tls;
 use multibeam_support::notice::Notices;
 use multibeam_worker::agent::{
     AgentConfig, HostLimits, ReadinessCheckConfig, TargetSetup, check_binary, monitor_ledger,
-    serve_with_setup,
+    serve_and_rejoin,
 };
 use multibeam_worker::metrics::{CoordinatorConnection, WorkerMetrics};
 use multibeam_worker::retention::OutputRetention;
@@ -80,18 +80,11 @@ pub struct Settings {
 
 /// Runs a worker until a signal arrives. If the coordinator declares the worker lost, the worker restarts under a new
 /// name.
+/// `registry` is where suites come from: a mirror of Kubernetes' images, an image archive, or a directory.
 ///
 /// # Errors
 /// When the worker cannot start, or the coordinator rejects it.
-pub async fn serve(settings: Settings, notices: &Notices) -> Result<(), Error> {
-    serve_with_registry(settings, None, notices).await
-}
-
-/// Like [`serve`], but gets suites from `registry`: a mirror of Kubernetes' images, an image archive, or a directory.
-///
-/// # Errors
-/// As for [`serve`].
-pub async fn serve_with_registry(
+pub async fn serve(
     settings: Settings,
     registry: Option<&str>,
     notices: &Notices,
@@ -185,7 +178,7 @@ pub async fn serve_with_registry(
         || wait_for_stop_requests(stop_requests.clone(), 2),
     );
     let result =
-        serve_with_setup(config, setup, coordinator, aggregators, shutdown, force_shutdown).await;
+        serve_and_rejoin(config, setup, coordinator, aggregators, shutdown, force_shutdown).await;
     result.or_fail(ErrorKind::Input)?;
     serving.set_unready("shutting down");
     let shutdown_result = tasks.shutdown(limits::DRAIN_GRACE).await;

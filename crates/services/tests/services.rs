@@ -193,7 +193,7 @@ async fn serve(role: &str, host: &str, admin: SocketAddr) -> Result<(), Error> {
                 admin: Some(admin),
                 tls: plaintext(),
             };
-            worker::serve(settings, &notices).await
+            worker::serve(settings, None, &notices).await
         }
         _ => panic!("there is no service {role}"),
     }

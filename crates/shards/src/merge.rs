@@ -13,7 +13,6 @@ mod grouping;
 mod invocation;
 mod job;
 mod join;
-mod stored;
 mod summary;
 mod validate;
 

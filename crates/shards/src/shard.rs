@@ -47,11 +47,6 @@ impl Shard {
     pub fn count(self) -> u32 {
         self.count
     }
-
-    /// Why the shard's results alone cannot be used for a certificate.
-    pub fn not_certifiable_reason(self) -> String {
-        format!("it is only shard {self} (hint: `multibeam merge` makes one run of all shards)")
-    }
 }
 
 impl FromStr for Shard {

@@ -203,7 +203,6 @@ pub(crate) fn choose_targets(
 #[cfg(test)]
 mod tests {
     use multibeam_fixtures::run_json::run_json;
-    use multibeam_run_format::stored::UNCERTIFIED_REASON;
 
     use super::*;
 
@@ -226,7 +225,7 @@ mod tests {
                     run["started"] = format!("2026-01-0{}T00:00:00Z", at + 1).into();
                     let mut run = RunJson::read(run.to_string().as_bytes()).unwrap();
                     run.not_certifiable
-                        .extend((!is_certified).then(|| UNCERTIFIED_REASON.to_owned()));
+                        .extend((!is_certified).then(multibeam_run_format::Remark::not_requested));
                     run.targets[0].verdict =
                         Some(if *has_passed { Verdict::Passed } else { Verdict::Failed });
                     run

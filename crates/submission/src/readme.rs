@@ -13,8 +13,8 @@ use multibeam_conformance::{Evidence, Verdict, VerificationReport};
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::status::RunStatus;
 use multibeam_model::worker_options::is_worker_variable;
+use multibeam_run_format::RemarkKind;
 use multibeam_run_format::run_json::{LostAttemptJson, RunJson, SuiteJson, TargetJson};
-use multibeam_run_format::stored::REQUIRED_TESTS_UNKNOWN_NOTE;
 use multibeam_run_format::summary::{RunState, Summary};
 use multibeam_text::markdown::{cell, code, code_block};
 use multibeam_text::release::Tag;
@@ -338,8 +338,8 @@ fn write_clean_ups(out: &mut String, inputs: &ReadmeInputs<'_>) {
 fn caveats<'a>(run: &'a RunJson, target: &'a TargetJson) -> impl Iterator<Item = &'a str> {
     run.notes
         .iter()
-        .filter_map(|note| target.strip_name_prefix(note))
-        .filter(|note| !note.starts_with(REQUIRED_TESTS_UNKNOWN_NOTE))
+        .filter(|note| note.is_about(target) && note.kind != RemarkKind::RequiredTestsUnknown)
+        .map(|note| note.text.as_str())
 }
 
 /// All versions of a component in the log.

@@ -49,5 +49,5 @@ pub use width::{fit_middle, fit_to_width, pad, shorten, truncate_to_bytes, width
 pub use words::{count, format_byte_size, join_with_and, plural};
 
 pub use mask::masked_values;
-pub use sentence::{capitalize_first, root_cause, to_sentence};
-pub use url::percent_encode;
+pub use sentence::{capitalize_first, causes, root_cause, to_sentence};
+pub use url::{percent_encode, percent_encode_path};

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 /// The length from which a path segment of random letters and digits counts as a token.
 const MIN_TOKEN_LEN: usize = 20;
 
@@ -56,13 +58,16 @@ impl fmt::Display for ShownUrl<'_> {
     }
 }
 
-/// Percent-encodes all bytes but ASCII letters, digits, and those in `kept`.
-pub fn percent_encode(text: &str, kept: &[u8]) -> String {
-    let encode = |byte: u8| {
-        let is_plain = byte.is_ascii_alphanumeric() || kept.contains(&byte);
-        if is_plain { char::from(byte).to_string() } else { format!("%{byte:02X}") }
-    };
-    text.bytes().map(encode).collect()
+/// Percent-encodes all bytes but those that URLs leave unreserved.
+pub fn percent_encode(text: &str) -> String {
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
+}
+
+/// Percent-encodes each part of a path.
+pub fn percent_encode_path(path: &str) -> String {
+    Vec::from_iter(path.split('/').map(percent_encode)).join("/")
 }
 
 #[cfg(test)]

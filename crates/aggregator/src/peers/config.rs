@@ -90,9 +90,8 @@ impl Default for PeerLimits {
 
 impl Default for PeerTiming {
     fn default() -> Self {
-        let backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1), 0.5);
         Self {
-            backoff: backoff.unwrap_or(Backoff::SERVICE),
+            backoff: Backoff::new(Duration::from_millis(50), Duration::from_secs(1), 0.5),
             state_backoff: Backoff::SERVICE,
             connect: CONNECT_TIMEOUT,
             settled: BACKOFF_RESET_TIME,

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use multibeam_ledger::node::disk::NodeId;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::raft_client::RaftClient;
-use multibeam_rt::backoff;
 use multibeam_text::format_error_chain;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -97,7 +96,7 @@ impl PeerSender {
                 last_logged_error.clear();
             }
             self.log_failure(&*error, &mut last_logged_error);
-            let delay = timing.backoff.delay(failures, backoff::random());
+            let delay = timing.backoff.delay(failures);
             failures = failures.saturating_add(1);
             tokio::select! {
                 () = tokio::time::sleep(delay) => {}

@@ -9,7 +9,6 @@ use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::install_response::Step;
 use multibeam_proto::aggregator::v1::raft_client::RaftClient;
 use multibeam_rt::background::{Priority, in_background};
-use multibeam_rt::backoff;
 use multibeam_text::format_error_chain;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -56,7 +55,7 @@ pub(super) async fn send_snapshot(
         tracing::warn!(peer = %to, error = %format_error_chain(&*error), "sending a snapshot to a member failed");
         let failures = record_failure(&shared, to);
         let timing = shared.config.timing;
-        let delay = timing.state_backoff.delay(failures, backoff::random());
+        let delay = timing.state_backoff.delay(failures);
         tokio::select! {
             () = tokio::time::sleep(delay) => {}
             () = shared.spawner.drain_signal().requested() => return,

@@ -17,11 +17,11 @@ use multibeam_model::{
     ClusterId, LossCause, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp,
     idle_waits,
 };
+use multibeam_run_format::Remark;
 use multibeam_run_format::run_json::{
     CleanedJson, ForecastJson, LostAttemptJson, RunJson, SessionJson, SpecStateJson, SpecsJson,
     SuiteJson, TargetJson,
 };
-use multibeam_run_format::stored::UNCERTIFIED_REASON;
 use multibeam_shards::Shard;
 use multibeam_text::truncate_to_bytes;
 
@@ -47,42 +47,39 @@ pub(super) fn summarize_run(
     let mut not_certifiable = Vec::new();
     let mut notes = Vec::new();
     if let Some(warning) = run_spec.mode.as_ref().and_then(RunMode::warning) {
-        not_certifiable.push(warning);
+        not_certifiable.push(Remark::from(warning));
     } else if !run_spec.certified {
-        not_certifiable.push(UNCERTIFIED_REASON.to_owned());
+        not_certifiable.push(Remark::not_requested());
     }
     if let Some(other) = &run_spec.rerun_of {
-        not_certifiable.push(format!("it repeats the failures of run {other}"));
+        not_certifiable.push(Remark::new(format!("it repeats the failures of run {other}")));
     }
     let incidents = ledger.read(|ledger| ledger.incidents(&record.run).to_vec());
     let tested = read_tested_clusters(ledger, &record.run)?;
     let mut targets = Vec::new();
     for (number, target) in (0..).zip(&run_spec.targets) {
         let id = TargetId(number);
+        let named = |text: String| Remark::new(text).about(&target.name);
         let catalog = read_stored_catalog(ledger, record, id)?;
         if catalog.as_ref().is_some_and(|catalog| catalog.programmatic_focus) {
-            not_certifiable.push(format!("{}: its suite focuses specs itself", target.name));
+            not_certifiable.push(named("its suite focuses specs itself".to_owned()));
         }
         if idle_waits::are_skipped(&target.suite) {
-            not_certifiable.push(format!("{}: {}", target.name, idle_waits::NOT_CERTIFIABLE));
+            not_certifiable.push(Remark::idle_waits().about(&target.name));
         }
         let shard = Shard::from_labels(&target.labels);
-        not_certifiable.extend(
-            shard.map(|shard| format!("{}: {}", target.name, shard.not_certifiable_reason())),
-        );
+        not_certifiable.extend(shard.map(|shard| Remark::shard(shard).about(&target.name)));
         let attempts = flake_attempts(&target.suite.args).max(target.suite.flake_attempts);
         if attempts > 1 {
-            notes.push(format!(
-                "{}: a spec that fails is run up to {attempts} times (flake attempts)",
-                target.name
-            ));
+            notes.push(named(format!(
+                "a spec that fails is run up to {attempts} times (flake attempts)"
+            )));
         }
         let hardcoded = catalog.iter().flat_map(|catalog| &catalog.own_settings);
-        notes.extend(hardcoded.map(|setting| format!("{}: its suite {setting}", target.name)));
+        notes.extend(hardcoded.map(|setting| named(format!("its suite {setting}"))));
         let plan = catalog.as_ref().map(Catalog::planned_groups);
         let merged = plan.as_ref().map(|plan| merge_for_result_files(record, id, plan));
         if let Some(builds) = merged.as_ref().map(|merged| TestedBuilds::new(&tested, merged)) {
-            let named = |text| format!("{}: {text}", target.name);
             notes.extend(builds.notes(run_spec).into_iter().map(named));
             not_certifiable
                 .extend(builds.are_several().then(|| named(SEVERAL_BUILDS_REASON.to_owned())));
@@ -112,10 +109,7 @@ pub(super) fn summarize_run(
         });
     }
     for target in targets.iter().filter(|target| target.verdict != Some(Verdict::Passed)) {
-        not_certifiable.push(match target.verdict {
-            Some(verdict) => format!("{}: {verdict}", target.name),
-            None => format!("{}: has not ended", target.name),
-        });
+        not_certifiable.push(Remark::not_passed(target.verdict).about(&target.name));
     }
     let verdicts: Option<Vec<Verdict>> = targets.iter().map(|target| target.verdict).collect();
     let cleaned = record.cleaned.iter().map(|cleaned| CleanedJson {

@@ -1,9 +1,9 @@
 //! Checks the integrity of an aggregator's data directory.
 
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 
+use multibeam_files::walk;
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{LogEntry, NodeId};
 
@@ -201,19 +201,18 @@ impl Drop for TempCopy {
 fn copy_all(from: &Path, to: &Path) -> Result<(), StoreError> {
     let parent = to.parent().unwrap_or(to);
     fs::create_dir_all(parent).map_err(|e| io_error("create", parent, e))?;
-    let is_dir = match fs::metadata(from) {
-        Ok(metadata) => metadata.is_dir(),
-        // A missing file is reported when the copy is opened.
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
-        Err(e) => return Err(io_error("read", from, e)),
-    };
-    if !is_dir {
-        return fs::copy(from, to).map(|_| ()).map_err(|e| io_error("write", to, e));
+    // A missing file is reported when the copy is opened.
+    if !from.try_exists().map_err(|e| io_error("read", from, e))? {
+        return Ok(());
     }
-    fs::create_dir_all(to).map_err(|e| io_error("create", to, e))?;
-    for entry in fs::read_dir(from).map_err(|e| io_error("read", from, e))? {
-        let name = entry.map_err(|e| io_error("read", from, e))?.file_name();
-        copy_all(&from.join(&name), &to.join(&name))?;
+    for entry in walk(from).min_depth(0).follow_links(true) {
+        let entry = entry.map_err(|e| io_error("read", from, e.into()))?;
+        let to = if entry.depth() == 0 { to.to_owned() } else { to.join(entry.relative_path()) };
+        if entry.file_type().is_dir() {
+            fs::create_dir_all(&to).map_err(|e| io_error("create", &to, e))?;
+        } else {
+            fs::copy(entry.path(), &to).map_err(|e| io_error("write", &to, e))?;
+        }
     }
     Ok(())
 }

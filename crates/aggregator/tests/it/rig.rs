@@ -55,7 +55,7 @@ impl Member {
         let mut config =
             PeerConfig::new(NodeId(node), GROUP, &address, PeerIdentities::in_memory(node));
         let ms = Duration::from_millis;
-        config.timing.state_backoff = Backoff::new(ms(10), ms(100), 0.0).unwrap();
+        config.timing.state_backoff = Backoff::new(ms(10), ms(100), 0.0);
         configure(&mut config);
         let connect: Arc<dyn Connect> = Arc::new(security.clone());
         let peers = Peers::new(config, connect, sender, tasks.spawner());

@@ -232,7 +232,10 @@ async fn run_json_summarizes_the_run() {
     let text = fetch(&mut served, None, "run.json").await.unwrap();
     let run: multibeam_run_format::RunJson = serde_json::from_str(&text).unwrap();
     assert_eq!((run.format, run.verdict), (1, Some(Verdict::Incomplete)));
-    assert_eq!(run.not_certifiable, ["v1.36 / cilium: incomplete"]);
+    assert_eq!(
+        serde_json::json!(run.not_certifiable),
+        serde_json::json!(["v1.36 / cilium: incomplete"])
+    );
     let target = &run.targets[0];
     let specs = target.specs.as_ref().unwrap();
     assert_eq!((specs.total, specs.selected, specs.lost, specs.not_run), (6, 4, 1, 1));

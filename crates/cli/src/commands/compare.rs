@@ -25,11 +25,11 @@ pub(super) fn run(args: &CompareArgs, color: ColorChoice) -> Result<Exit, CliErr
     let (comparison, gaps) =
         compare_runs(runs, args.earlier.len(), label_keys).or_exit_status(Exit::INPUT)?;
     if let Some(path) = &args.html {
-        write_file(path, show::html::page_with_gaps(&comparison, &gaps).as_bytes())?;
+        write_file(path, show::html::page(&comparison, &gaps).as_bytes())?;
     }
     print_text(&match (args.json, args.markdown) {
         (true, _) => show::json_with_gaps(&comparison, &gaps),
-        (false, true) => show::markdown::write_with_gaps(&comparison, &gaps),
+        (false, true) => show::markdown::write(&comparison, &gaps),
         (false, false) => render_text(&comparison, &gaps, stdout_style(color)),
     })?;
     Ok(Exit::SUCCESS)

@@ -35,7 +35,7 @@ pub(super) fn run(args: &ExportArgs) -> Result<Exit, CliError> {
             Some(metadata) => {
                 let path = match args.format {
                     ExportFormat::Sonobuoy => {
-                        sonobuoy_archive(&results, target, &metadata, &output_dir)?
+                        sonobuoy_archive(&results, target, &metadata, true, &output_dir)?
                     }
                     ExportFormat::Testgrid => write_testgrid_build(
                         &results,

@@ -16,8 +16,7 @@ use crate::view::DisplayOptions;
 pub(super) fn run(args: MergeArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let MergeArgs { paths, results, durations, targets, json, notes, run_file } = args;
     let merge = Merge { paths, results, targets, durations };
-    let outcome =
-        merge.perform_with_run_file(run_file.as_deref(), notes.as_deref(), &stderr_notices())?;
+    let outcome = merge.perform(run_file.as_deref(), notes.as_deref(), &stderr_notices())?;
     if json {
         // Read `run.json` from disk, because `outcome.summary` also counts the tests of plugins and the file does not.
         let run_json = RunResults::in_directory(outcome.directory.path().to_owned())?.summary;

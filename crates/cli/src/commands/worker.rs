@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_services::worker::{Settings, serve_with_registry};
+use multibeam_services::worker::{Settings, serve};
 
 use crate::args::WorkerArgs;
 use crate::error::{CliError, Exit};
@@ -29,6 +29,6 @@ pub(super) async fn run(args: WorkerArgs) -> Result<Exit, CliError> {
         admin: args.admin,
         tls: (&args.tls).into(),
     };
-    serve_with_registry(settings, args.registry.as_deref(), &stderr_notices()).await?;
+    serve(settings, args.registry.as_deref(), &stderr_notices()).await?;
     Ok(Exit::SUCCESS)
 }

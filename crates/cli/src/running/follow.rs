@@ -9,6 +9,7 @@ use multibeam_html::short_duration;
 use multibeam_model::status::RunStatus;
 use multibeam_rt::drain::SignalDebouncer;
 use multibeam_runner::{Control, Event, Handle};
+use procfs::process::Process;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::cancel_requests::{CancelProblem, Canceller};
@@ -250,9 +251,6 @@ pub(crate) struct Signals {
     hangup: Option<Signal>,
 }
 
-/// The field of `/proc/self/status` with the mask of ignored signals.
-const IGNORED_SIGNALS_FIELD: &str = "SigIgn:";
-
 impl Signals {
     /// Starts to listen. After the first signal, the process no longer waits for an output that is stalled.
     pub(crate) fn new() -> Result<Self, CliError> {
@@ -275,8 +273,11 @@ impl Signals {
                 CliError::environment(format!("cannot listen for signals: {error}"))
             })
         };
-        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let hangup = (!ignores_hangup(&status)).then(|| listen(SignalKind::hangup()));
+        // `nohup` makes the process ignore SIGHUP, which is the lowest bit of the mask.
+        let ignored = Process::myself()
+            .and_then(|process| process.status())
+            .map_or(0, |status| status.sigign);
+        let hangup = (ignored & 1 == 0).then(|| listen(SignalKind::hangup()));
         Ok(Self {
             interrupt: listen(SignalKind::interrupt())?,
             terminate: listen(SignalKind::terminate())?,
@@ -296,25 +297,5 @@ impl Signals {
             _ = self.terminate.recv() => ShutdownSignal::Terminate,
             _ = hangup => ShutdownSignal::Hangup,
         }
-    }
-}
-
-/// Whether a process ignores SIGHUP, given its `/proc/PID/status`.
-fn ignores_hangup(status: &str) -> bool {
-    let mask = status.lines().find_map(|line| line.strip_prefix(IGNORED_SIGNALS_FIELD));
-    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    // SIGHUP is signal 1, which is the lowest bit of the mask.
-    mask.is_some_and(|mask| mask & 1 == 1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn nohup_is_respected() {
-        assert!(ignores_hangup("Name:\tmultibeam\nSigIgn:\t0000000000001001\nSigCgt:\t0\n"));
-        assert!(!ignores_hangup("SigIgn:\t0000000000001000\nSigCgt:\t0000000000000001\n"));
-        assert!(!ignores_hangup(""));
     }
 }

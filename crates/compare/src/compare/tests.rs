@@ -206,7 +206,10 @@ fn a_test_is_matched_across_releases_that_spell_its_name_differently() {
     assert_eq!(specs(&comparison.groups[0]), new_names);
     let other = comparison.groups[0].specs.iter().flat_map(|spec| &spec.other_names);
     assert_eq!(other.collect::<Vec<_>>(), old_names.iter().collect::<Vec<_>>());
-    for rendered in [html::page(&comparison), markdown::write(&comparison)] {
+    for rendered in [
+        html::page(&comparison, &Default::default()),
+        markdown::write(&comparison, &Default::default()),
+    ] {
         assert!(rendered.contains(new_names[0]) && !rendered.contains(old_names[0]), "{rendered}");
     }
 
@@ -294,8 +297,8 @@ proptest! {
         let one = compare(now, earlier, None).unwrap();
         let other = compare(&turned(now), &turned(earlier), None).unwrap();
         prop_assert_eq!(json(&one), json(&other));
-        prop_assert_eq!(html::page(&one), html::page(&other));
-        prop_assert_eq!(markdown::write(&one), markdown::write(&other));
+        prop_assert_eq!(html::page(&one, &Default::default()), html::page(&other, &Default::default()));
+        prop_assert_eq!(markdown::write(&one, &Default::default()), markdown::write(&other, &Default::default()));
         prop_assert_eq!(text::lines(&one), text::lines(&other));
     }
 

@@ -18,12 +18,8 @@ use crate::explain::Explanation;
 use crate::gaps::CoverageGaps;
 
 /// Renders the comparison as HTML.
-pub fn page(comparison: &Comparison) -> String {
-    page_with_gaps(comparison, &CoverageGaps::default())
-}
-
-/// Like [`page`], with a section on the specs that did not run.
-pub fn page_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
+/// It includes the specs that did not run.
+pub fn page(comparison: &Comparison, gaps: &CoverageGaps) -> String {
     let has_no_failures = comparison.groups.is_empty();
     let state = if has_no_failures { State::Passed } else { State::Failed };
     Page::new(&format!("Comparison: {}", comparison.runs.join(", ")))

@@ -13,12 +13,8 @@ const MESSAGE_LINES: usize = 12;
 
 /// Renders the whole comparison. Text from test reports is put in code spans and blocks, so that it cannot inject
 /// Markdown.
-pub fn write(comparison: &Comparison) -> String {
-    write_with_gaps(comparison, &CoverageGaps::default())
-}
-
-/// Like [`write()`], with sections on the specs that did not run.
-pub fn write_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
+/// It includes the specs that did not run.
+pub fn write(comparison: &Comparison, gaps: &CoverageGaps) -> String {
     let mut out = String::from("## What differs between the targets\n\n");
     let scope = words::describe_scope(comparison);
     paragraph(&mut out, &format!("{}: {}.", words::describe_result(comparison), code(&scope)));
@@ -88,7 +84,7 @@ mod tests {
 
     #[test]
     fn the_release_note_has_all_parts() {
-        let note = write(&super::super::fixture::nightly());
+        let note = write(&super::super::fixture::nightly(), &Default::default());
         for expected in [
             "## What differs between the targets\n",
             "### 1. `kube-proxy=ipvs`\n",

@@ -4,10 +4,11 @@ mod guard;
 
 use std::cell::Cell;
 use std::io::{self, BufReader, Read};
-use std::path::{Component, Path};
+use std::path::Path;
 
 use multibeam_files::{
-    ArchiveFormat, ByteCountingReader, Entry, Gzip, read_head, skip_padding, walk_tar,
+    ArchiveFormat, ByteCountingReader, Entry, Gzip, read_head, safe_entry_path, skip_padding,
+    walk_tar,
 };
 use tar::EntryType;
 
@@ -112,19 +113,7 @@ fn visit_entry(
         let entry = name.chars().take(MAX_DISPLAYED_NAME_CHARS).collect();
         Err(InputError::Entry { path: display_path.to_owned(), entry, fault })
     };
-    let mut relative_path = Vec::new();
-    for component in Path::new(&name).components() {
-        match component {
-            Component::Normal(part) => relative_path.push(part.to_string_lossy()),
-            Component::CurDir => {}
-            _ => return refuse(EntryFault::Path),
-        }
-    }
-    // On Windows, where the archive may come from or be unpacked, a backslash is a separator.
-    if relative_path.iter().any(|part| part.split('\\').any(|part| part == "..")) {
-        return refuse(EntryFault::Path);
-    }
-    let relative_path = relative_path.join("/");
+    let Some(relative_path) = safe_entry_path(&name) else { return refuse(EntryFault::Path) };
     match entry.kind {
         EntryType::Regular | EntryType::Continuous => {
             visitor(Some((&relative_path, entry.size, entry.content)))

@@ -3,6 +3,8 @@
 use std::fs::{self, File};
 use std::path::Path;
 
+use multibeam_files::walk;
+
 use super::InputError;
 use super::collector::EvidenceCollector;
 use crate::evidence::{Evidence, FileKind};
@@ -18,57 +20,28 @@ pub(super) fn read(root: &Path) -> Result<Vec<Evidence>, InputError> {
         display_path.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(&display_path);
     let absolute = fs::canonicalize(root).map_err(|source| io_error(root, source))?;
     let mut collector = EvidenceCollector::new(display_path.to_owned());
-    walk(root, "", 0, &mut collector)?;
-    collector.finish(&absolute)
-}
-
-fn walk(
-    directory: &Path,
-    relative_dir: &str,
-    depth: usize,
-    collector: &mut EvidenceCollector,
-) -> Result<(), InputError> {
-    if depth > MAX_TREE_DEPTH {
-        let path = directory.display().to_string();
-        return Err(InputError::Limit {
-            path,
-            what: format!("more than {MAX_TREE_DEPTH} levels of directories"),
-        });
-    }
-    let entries = fs::read_dir(directory).map_err(|source| io_error(directory, source))?;
-    let mut names = Vec::new();
-    for entry in entries {
+    let mut entries = walk(root).into_iter();
+    while let Some(entry) = entries.next() {
         collector.count_entry()?;
-        let entry = entry.map_err(|source| io_error(directory, source))?;
-        names.push((entry.file_name(), entry));
-    }
-    // The order of the findings must not depend on the file system.
-    names.sort_by(|(a, _), (b, _)| a.cmp(b));
-    for (name, entry) in names {
-        let name = name.to_string_lossy();
-        let path = entry.path();
-        let relative_path = if relative_dir.is_empty() {
-            name.to_string()
-        } else {
-            format!("{relative_dir}/{name}")
-        };
-        // The metadata of the entry itself, not of a link's target.
-        let metadata = entry.metadata().map_err(|source| io_error(&path, source))?;
-        let kind = metadata.file_type();
-        if kind.is_dir() {
-            if !SKIPPED_DIRS.contains(&name.as_ref()) {
-                walk(&path, &relative_path, depth + 1, collector)?;
-            }
-            continue;
+        let entry = entry.map_err(|error| io_error(root, error.into()))?;
+        let (path, kind) = (entry.path(), entry.file_type());
+        if kind.is_dir() && SKIPPED_DIRS.iter().any(|skipped| entry.file_name() == *skipped) {
+            entries.skip_current_dir();
+        } else if kind.is_dir() && entry.depth() > MAX_TREE_DEPTH {
+            let what = format!("more than {MAX_TREE_DEPTH} levels of directories");
+            return Err(InputError::Limit { path: path.display().to_string(), what });
+        } else if !kind.is_dir() {
+            let kind = match () {
+                () if kind.is_file() => FileKind::File,
+                () if kind.is_symlink() => FileKind::Link,
+                () => FileKind::Special,
+            };
+            let size = entry.metadata().map_err(|error| io_error(root, error.into()))?.len();
+            let name = entry.relative_path().to_string_lossy();
+            collector.add_entry(&name, kind, size, || File::open(path))?;
         }
-        let kind = match () {
-            () if kind.is_file() => FileKind::File,
-            () if kind.is_symlink() => FileKind::Link,
-            () => FileKind::Special,
-        };
-        collector.add_entry(&relative_path, kind, metadata.len(), || File::open(&path))?;
     }
-    Ok(())
+    collector.finish(&absolute)
 }
 
 fn io_error(path: &Path, source: std::io::Error) -> InputError {

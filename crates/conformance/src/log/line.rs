@@ -68,24 +68,9 @@ fn strip_terminal_codes(line: &mut Vec<u8>) {
     if line.last() == Some(&b'\r') {
         line.pop();
     }
-    if memchr::memchr(0x1b, line).is_none() {
-        return;
+    if memchr::memchr(0x1b, line).is_some() {
+        *line = anstream::adapter::strip_bytes(line).into_vec();
     }
-    let mut write_pos = 0;
-    let mut read_pos = 0;
-    while read_pos < line.len() {
-        if line[read_pos] == 0x1b && line.get(read_pos + 1) == Some(&b'[') {
-            // Skip the parameters, and the letter that ends the sequence.
-            let rest = &line[read_pos + 2..];
-            let end = rest.iter().position(|byte| (0x40..=0x7e).contains(byte));
-            read_pos += 2 + end.map_or(rest.len(), |end| end + 1);
-        } else {
-            line[write_pos] = line[read_pos];
-            write_pos += 1;
-            read_pos += 1;
-        }
-    }
-    line.truncate(write_pos);
 }
 
 /// The line without a leading timestamp, such as `2026-01-01T00:00:00.123456789Z `.

@@ -85,7 +85,7 @@ fn level(level: Level) -> &'static str {
 
 /// A path as a relative reference (RFC 3986).
 fn uri(path: &str) -> String {
-    multibeam_text::percent_encode(path, b"-._~/")
+    multibeam_text::percent_encode_path(path)
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use multibeam_files::files_below;
 use multibeam_proto::MAX_FILE_BYTES;
-use multibeam_rt::walk::files_below;
 
 /// The subdirectory for the files that a suite writes into its report directory.
 pub const SUITE_FILES_DIRECTORY: &str = "files";

@@ -8,8 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_forecast::{
-    Environment, GroupExecution, Scenario, SimulatedRun, Throughput,
-    remaining_times_with_throughput,
+    Environment, GroupExecution, Scenario, SimulatedRun, Throughput, remaining_times,
 };
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
@@ -127,8 +126,7 @@ impl ForecastRequest {
             ),
             Self::Remaining { scheduler, scenario, throughput, targets, now } => {
                 let mut remaining =
-                    remaining_times_with_throughput(&throughput, &scheduler, &scenario, now)
-                        .unwrap_or_default();
+                    remaining_times(&throughput, &scheduler, &scenario, now).unwrap_or_default();
                 remaining.retain(|target, _| targets.contains(target));
                 Forecast::Remaining(remaining)
             }

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::spec_id::NameSource;
 use multibeam_model::{ClusterId, SpecIndex, TargetId, WorkerId};
-use multibeam_sched::SchedulerNotice;
 
 use super::ActiveRun;
 
@@ -27,24 +26,8 @@ impl ActiveRun {
         );
     }
 
-    /// Handles changes in cluster health, and the outcome of retrying skipped specs on other clusters.
-    pub(super) fn handle_scheduler_notices(&mut self) {
-        for notice in self.scheduler.take_notices() {
-            match notice {
-                SchedulerNotice::SkipRetriesEnded { target, group } => self.show_final_skips(target, group),
-                SchedulerNotice::SkipRetryRefused => self.warn_once(
-                    "skipped specs are not tried on other clusters while an aggregator is older than 0.7".to_owned(),
-                ),
-                SchedulerNotice::QuarantineLifted { target, cluster } => self.lift_quarantine(target, cluster),
-                SchedulerNotice::SetAside { target, cluster, reason } => {
-                    self.quarantine_cluster(target, cluster, &reason);
-                }
-            }
-        }
-    }
-
     /// Shows and records that a cluster gets work again.
-    fn lift_quarantine(&mut self, target: TargetId, cluster: ClusterId) {
+    pub(super) fn lift_quarantine(&mut self, target: TargetId, cluster: ClusterId) {
         let mut workers = self.workers_of(cluster);
         let Some(state) = self.target_mut(target) else { return };
         state.unhealthy_clusters.remove(&cluster);
@@ -57,7 +40,12 @@ impl ActiveRun {
     }
 
     /// Marks a cluster as quarantined, warns the user, and records the reason for each of the cluster's workers.
-    fn quarantine_cluster(&mut self, target: TargetId, cluster: ClusterId, reason: &str) {
+    pub(super) fn quarantine_cluster(
+        &mut self,
+        target: TargetId,
+        cluster: ClusterId,
+        reason: &str,
+    ) {
         if let Some(state) = self.target_mut(target) {
             state.unhealthy_clusters.insert(cluster);
         }

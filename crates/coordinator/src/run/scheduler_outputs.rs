@@ -12,10 +12,9 @@ use crate::clock::wall_time;
 use crate::effects::Effect;
 
 impl ActiveRun {
-    /// Performs the outputs of one scheduler step, then handles its notices.
+    /// Performs the outputs of one scheduler step.
     pub(super) fn execute_scheduler_outputs(&mut self, outputs: Vec<Output>) {
         outputs.into_iter().for_each(|output| self.execute_output(output));
-        self.handle_scheduler_notices();
     }
 
     /// Executes one output. Most messages to workers are queued, so that they cannot overtake earlier ledger writes. A
@@ -87,6 +86,10 @@ impl ActiveRun {
             Output::TargetEnded { target, verdict, cause } => {
                 self.record_target_end(target, verdict, cause);
             }
+            Output::SkipRetriesEnded { target, group } => self.show_final_skips(target, group),
+            Output::SkipRetryRefused => self.warn_once("skipped specs are not tried on other clusters while an aggregator is older than 0.7".to_owned()),
+            Output::SetAside { target, cluster, reason } => self.quarantine_cluster(target, cluster, &reason),
+            Output::QuarantineLifted { target, cluster } => self.lift_quarantine(target, cluster),
             Output::RunEnded { verdict } => {
                 self.store_timeline();
                 self.queue_effect(Effect {

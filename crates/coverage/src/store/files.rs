@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use multibeam_files::walk;
+
 use super::StoreError;
 use crate::events::is_log_or_archive;
 
@@ -18,27 +20,20 @@ pub(super) struct LogFiles {
 /// Searches files and directory trees for audit logs.
 pub(super) fn find_log_files(paths: &[PathBuf]) -> Result<LogFiles, StoreError> {
     let mut files = LogFiles::default();
-    let mut pending: Vec<PathBuf> = paths.iter().rev().cloned().collect();
-    while let Some(path) = pending.pop() {
-        let read_error = |source| StoreError::Read { path: path.clone(), source };
-        if fs::metadata(&path).map_err(read_error)?.is_dir() {
-            let mut children = Vec::new();
-            for entry in fs::read_dir(&path).map_err(read_error)? {
-                let entry = entry.map_err(read_error)?;
-                let path = entry.path();
-                // Links to directories are not followed, because they may form a cycle.
-                if entry.file_type().map_err(read_error)?.is_dir()
-                    || path.is_file() && is_log_or_archive(&path)
-                {
-                    children.push(path);
-                } else if has_content(&path) && has_log_name(&path) {
-                    files.skipped.push(path);
-                }
+    for root in paths {
+        let read_error = |source| StoreError::Read { path: root.clone(), source };
+        if !fs::metadata(root).map_err(read_error)?.is_dir() {
+            files.logs.push(root.clone());
+            continue;
+        }
+        for entry in walk(root) {
+            let entry = entry.map_err(|error| read_error(error.into()))?;
+            let (is_dir, path) = (entry.file_type().is_dir(), entry.into_path());
+            if path.is_file() && is_log_or_archive(&path) {
+                files.logs.push(path);
+            } else if !is_dir && has_content(&path) && has_log_name(&path) {
+                files.skipped.push(path);
             }
-            children.sort();
-            pending.extend(children.into_iter().rev());
-        } else {
-            files.logs.push(path);
         }
     }
     files.skipped.sort();

@@ -120,31 +120,16 @@ impl GoTime {
 
     /// A timestamp for JUnit: date and time, without fraction and offset.
     pub fn format_for_junit(&self) -> String {
-        let wall = self.wall_clock();
-        format!(
-            "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}",
-            wall.year(),
-            wall.month(),
-            wall.day(),
-            wall.hour(),
-            wall.minute(),
-            wall.second()
-        )
+        self.wall_clock().strftime("%Y-%m-%dT%H:%M:%S").to_string()
     }
 
     /// Ginkgo's `GINKGO_TIME_FORMAT`: the month comes first, the year has two digits, and the fraction of a
     /// second up to three digits without trailing zeros.
     pub fn format_for_console(&self) -> String {
         let wall = self.wall_clock();
-        let mut text = format!(
-            "{:02}/{:02}/{:02} {:02}:{:02}:{:02}",
-            wall.month(),
-            wall.day(),
-            wall.year().rem_euclid(100),
-            wall.hour(),
-            wall.minute(),
-            wall.second()
-        );
+        let mut text = wall.strftime("%m/%d/%Y %H:%M:%S").to_string();
+        // `%y` refuses years outside of 1969 to 2068, such as that of the zero time.
+        text.replace_range(6..8, "");
         push_fraction(&mut text, wall.subsec_nanosecond() / 1_000_000, 3);
         text
     }

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_html::{
     Column, Markup, State, badge, escape_unprintable, html, table, verdict_banner,
 };
+use multibeam_run_format::Remark;
+use multibeam_run_format::RemarkKind;
 use multibeam_run_format::TargetJson;
 use multibeam_text::to_sentence;
 
 use super::FailureLinks;
 use super::formatting::{count, join_with_and, render_message};
 use crate::input::{Certificate, ConformanceAnswer, Problem, Run, Target};
-use crate::stored::describe_certification_reason;
 
 const RUN_NOT_ENDED_MESSAGE: &str = "Not yet. The run has not ended.";
 const UNDECIDABLE_MESSAGE: &str = "These results are not enough to decide.";
@@ -289,6 +290,15 @@ fn linked_finding(finding: &str, links: &FailureLinks<'_>) -> Markup {
     }
 }
 
+fn describe_remark(remark: &Remark) -> String {
+    match remark.kind {
+        RemarkKind::NotRequested => {
+            "the run was not started with `--mode certified-conformance`".to_owned()
+        }
+        _ => remark.to_string(),
+    }
+}
+
 /// The obstacles to certification and the notes for reviewers that `run.json` records.
 fn recorded_obstacles_and_notes(run: &Run) -> Markup {
     let summary = &run.summary;
@@ -296,11 +306,11 @@ fn recorded_obstacles_and_notes(run: &Run) -> Markup {
     html! {
         @if !reasons.is_empty() {
             p { "What prevents certification:" }
-            ul.problems { @for reason in reasons { li { (render_message(&describe_certification_reason(reason))) } } }
+            ul.problems { @for reason in reasons { li { (render_message(&describe_remark(reason))) } } }
         }
         @if !summary.notes.is_empty() {
             p { "CNCF reviewers may ask about:" }
-            ul.problems { @for note in &summary.notes { li { (render_message(&describe_certification_reason(note))) } } }
+            ul.problems { @for note in &summary.notes { li { (render_message(&describe_remark(note))) } } }
         }
     }
 }

@@ -9,7 +9,6 @@ use multibeam_text::to_sentence;
 use super::formatting::{count, format_time, render_message};
 use crate::evidence::describe_lost_files;
 use crate::input::Run;
-use crate::stored::merge_problems;
 
 /// How many lost attempts are listed for each target.
 const MAX_LOSSES: usize = 200;
@@ -21,7 +20,7 @@ pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
         .filter(|part| !part.0.is_empty())
         .collect();
     html! {
-        @for problem in merge_problems(&run.summary) { p { (render_message(&to_sentence(problem))) } }
+        @for problem in run.summary.merge_problems() { p { (render_message(&to_sentence(&problem.to_string()))) } }
         @for part in &parts { (part) }
         @for (target, results) in run.summary.targets.iter().zip(&run.targets) {
             @if let Some(lost) = &results.evidence.lost_files {

@@ -5,7 +5,7 @@ use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_reader::outcomes::{Outcome, Target as Outcomes};
-use multibeam_run_format::stored::UNCERTIFIED_REASON;
+use multibeam_run_format::Remark;
 use serde_json::json;
 
 use super::render_standalone;
@@ -136,7 +136,7 @@ fn suite_output_is_escaped() {
     });
     let mut run = run(vec![target]);
     run.summary.name = HOSTILE.to_owned();
-    run.summary.not_certifiable = vec![HOSTILE.to_owned()];
+    run.summary.not_certifiable = vec![Remark::new(HOSTILE)];
     run.summary.targets[0].cause = Some(HOSTILE.to_owned());
     run.summary.targets[0].labels.insert(HOSTILE.to_owned(), HOSTILE.to_owned());
     let lost = json!([{
@@ -196,7 +196,7 @@ fn the_page_starts_with_counts_clusters_time_and_certification() {
     let sessions = json!([{"session": 1, "cluster": "east"}, {"session": 2, "cluster": "west"}]);
     run.summary.targets[0].sessions = serde_json::from_value(sessions).unwrap();
     run.summary.ended = Some(GoTime::from_unix_nanos(99 * SECOND));
-    run.summary.not_certifiable = vec![UNCERTIFIED_REASON.to_owned()];
+    run.summary.not_certifiable = vec![Remark::not_requested()];
     let text = text(&page(&run));
     for part in [
         "failed 3 tests passed, 1 failed · 2 targets · clusters east and west · took 1m38s Can this be certified? No",
@@ -282,7 +282,7 @@ fn the_reason_why_a_run_is_not_certifiable_is_always_shown() {
     let good =
         Target { certificate: Some(passing_certificate()), ..target("good", &[], &["a"], "") };
     let mut run = run(vec![good, target("down", &[], &[], "")]);
-    run.summary.not_certifiable = vec!["down: incomplete".to_owned()];
+    run.summary.not_certifiable = vec![Remark::not_passed(Some(Verdict::Incomplete)).about("down")];
     let both = text(&page(&run));
     assert!(
         both.contains("Yes for good. No for down.") && both.contains("down: incomplete"),

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use multibeam_text::root_cause;
+use multibeam_text::{causes, root_cause};
+use rustls::{AlertDescription, CertificateError, InvalidMessage};
 use serde::Deserialize;
 
 use super::access::{EXTRA_CA_VAR, PLAIN_HTTP_VAR};
@@ -82,34 +83,50 @@ impl RegistryFailure {
     pub(super) fn from_transport_error(error: &reqwest::Error, registry: &str) -> Self {
         // The outer errors only describe client internals, and contain URLs.
         let cause = root_cause(error);
-        // Match on text, because TLS errors are wrapped in I/O errors, whose `source()` hides them.
-        if cause.contains("InvalidContentType") {
-            let hint =
-                format!("set {PLAIN_HTTP_VAR}={registry} to allow plain HTTP for this registry");
-            return Self::new(FailureKind::NoTls, format!("it answers without TLS (hint: {hint})"));
-        }
-        let (problem, hint) =
-            if cause.contains("UnknownIssuer") || cause.contains("CaUsedAsEndEntity") {
+        let (problem, hint) = match causes(error).find_map(|cause| cause.downcast_ref()) {
+            Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
                 let hint = format!(
-                    "set {EXTRA_CA_VAR} to a file with the certificate or its CA, or copy that to \
-                 /etc/docker/certs.d/{registry}/ca.crt"
+                    "set {PLAIN_HTTP_VAR}={registry} to allow plain HTTP for this registry"
                 );
-                ("its certificate is not trusted".to_owned(), hint)
-            } else if cause.contains("not valid for name") || cause.contains("NotValidForName") {
-                (cause, "it needs this name or address in its subjectAltName".to_owned())
-            } else if cause.contains("invalid peer certificate") {
-                (cause, "check the certificate of the registry, and the clock".to_owned())
-            } else if cause.contains("fatal alert") && cause.contains("Certificate") {
+                return Self::new(
+                    FailureKind::NoTls,
+                    format!("it answers without TLS (hint: {hint})"),
+                );
+            }
+            Some(rustls::Error::InvalidCertificate(reason)) => match reason {
+                reason if is_untrusted(reason) => {
+                    let hint = format!(
+                        "set {EXTRA_CA_VAR} to a file with the certificate or its CA, or copy that to \
+                         /etc/docker/certs.d/{registry}/ca.crt"
+                    );
+                    ("its certificate is not trusted".to_owned(), hint)
+                }
+                CertificateError::NotValidForName
+                | CertificateError::NotValidForNameContext { .. } => {
+                    (cause, "it needs this name or address in its subjectAltName".to_owned())
+                }
+                _ => (cause, "check the certificate of the registry, and the clock".to_owned()),
+            },
+            Some(rustls::Error::AlertReceived(
+                AlertDescription::CertificateRequired
+                | AlertDescription::BadCertificate
+                | AlertDescription::UnsupportedCertificate
+                | AlertDescription::CertificateRevoked
+                | AlertDescription::CertificateExpired
+                | AlertDescription::CertificateUnknown,
+            )) => {
                 let hint =
                     format!("put client.cert and client.key into /etc/docker/certs.d/{registry}");
                 (format!("it requires a trusted client certificate: {cause}"), hint)
-            } else {
+            }
+            _ => {
                 return match (error.is_connect(), error.is_timeout()) {
                     (true, true) => Self::new(FailureKind::Timeout, "no connection in time"),
                     (true, false) => Self::new(FailureKind::Unreachable, cause),
                     (false, _) => Self::new(FailureKind::Disconnected, cause),
                 };
-            };
+            }
+        };
         Self::new(FailureKind::Untrusted, format!("{problem} (hint: {hint})"))
     }
 
@@ -163,6 +180,16 @@ impl RetryState {
     }
 }
 
+/// Whether no trusted authority has issued a certificate. A self-signed one is usually marked as an authority itself.
+fn is_untrusted(reason: &CertificateError) -> bool {
+    match reason {
+        CertificateError::Other(other) => {
+            other.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity)
+        }
+        reason => *reason == CertificateError::UnknownIssuer,
+    }
+}
+
 /// Formats a registry's error body as one line. Empty for an HTML page.
 pub(super) fn error_message(body: &[u8]) -> String {
     #[derive(Deserialize)]
@@ -202,10 +229,8 @@ mod tests {
 
     #[test]
     fn only_transient_failures_are_retried_and_only_up_to_a_limit() {
-        assert_eq!(
-            pauses(FailureKind::ServerError).iter().sum::<Duration>(),
-            Duration::from_millis(7750)
-        );
+        let total: Duration = pauses(FailureKind::ServerError).iter().sum();
+        assert_eq!(total, Duration::from_millis(7750));
         assert!(
             pauses(FailureKind::Throttled(None)).iter().sum::<Duration>() > Duration::from_secs(60)
         );

@@ -84,11 +84,8 @@ fn matches_no_proxy(entry: &str, host: &str, port: u16, address: Option<IpAddr>)
     if entry == "*" {
         return true;
     }
-    if let (Some((network, bits)), Some(address)) = (entry.split_once('/'), address) {
-        return match (network.parse::<IpAddr>(), bits.parse::<u32>()) {
-            (Ok(network), Ok(bits)) => in_network(address, network, bits),
-            _ => false,
-        };
+    if let (Ok(network), Some(address)) = (entry.parse::<ipnet::IpNet>(), address) {
+        return network.contains(&address);
     }
     if let (Ok(entry), Some(address)) = (entry.trim_matches(['[', ']']).parse::<IpAddr>(), address)
     {
@@ -108,19 +105,6 @@ fn matches_no_proxy(entry: &str, host: &str, port: u16, address: Option<IpAddr>)
         Some(parent) => host.strip_suffix(parent).is_some_and(|rest| rest.ends_with('.')),
         None => host == name || host.strip_suffix(name).is_some_and(|rest| rest.ends_with('.')),
     }
-}
-
-fn in_network(address: IpAddr, network: IpAddr, bits: u32) -> bool {
-    let to_bits = |address: IpAddr| match address {
-        IpAddr::V4(v4) => (u128::from(v4.to_bits()) << 96, 32),
-        IpAddr::V6(v6) => (v6.to_bits(), 128),
-    };
-    let ((address, width), (network, network_width)) = (to_bits(address), to_bits(network));
-    if width != network_width || bits > width {
-        return false;
-    }
-    let mask = if bits == 0 { 0 } else { u128::MAX << (128 - bits) };
-    address & mask == network & mask
 }
 
 #[cfg(test)]

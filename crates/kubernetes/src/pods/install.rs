@@ -45,24 +45,12 @@ type Step<'a> = (&'static str, Option<&'a CompressedFile>);
 
 impl RunPods {
     /// Copies the binary into a running pod, whose entrypoint then starts it. Does nothing if it is already installed.
+    /// It also copies `inputs` into [`POD_INPUTS_DIR`]. `inputs` maps each file's absolute
+    /// path on this host to its content.
     ///
     /// # Errors
     /// If the binary does not run in the pod, or the connection breaks repeatedly.
     pub async fn install(
-        &self,
-        pod: &str,
-        image: &str,
-        binary: &WorkerBinary,
-    ) -> Result<(), PodError> {
-        self.install_with_inputs(pod, image, binary, &BTreeMap::new()).await
-    }
-
-    /// Like [`Self::install`], but also copies `inputs` into [`POD_INPUTS_DIR`]. `inputs` maps each file's absolute
-    /// path on this host to its content.
-    ///
-    /// # Errors
-    /// As [`Self::install`].
-    pub async fn install_with_inputs(
         &self,
         pod: &str,
         image: &str,

@@ -51,8 +51,8 @@ async fn a_pod_gets_the_binary_and_leaves_nothing_behind() {
     let pod = pods.create(&worker(1), 1).await.unwrap();
     assert_eq!(pods.wait_until_running(&pod, |_| {}).await.unwrap(), "this-machine");
     let binary = WorkerBinary::at(Path::new("/bin/sleep")).unwrap();
-    pods.install(&pod, "image", &binary).await.unwrap();
-    pods.install(&pod, "image", &binary).await.unwrap();
+    pods.install(&pod, "image", &binary, &Default::default()).await.unwrap();
+    pods.install(&pod, "image", &binary, &Default::default()).await.unwrap();
     assert!(matches!(pods.pod_state(&pod).await, Ok(WorkerPodState::Running(_))));
     let [listed_pod] = &pods.list_pods().await.unwrap()[..] else { panic!("expected one pod") };
     assert_eq!((listed_pod.worker, listed_pod.start, listed_pod.is_alive), (1, 1, true));
@@ -78,7 +78,8 @@ async fn the_binary_is_installed_despite_a_broken_connection() {
         pods.wait_until_running(&pod, |_| {}).await.unwrap();
         server.break_commands(breaks);
         // The timeout is shorter than all built-in ones, so the broken connection itself must be detected.
-        let install = pods.install(&pod, "image", &binary);
+        let inputs = Default::default();
+        let install = pods.install(&pod, "image", &binary, &inputs);
         let installed = tokio::time::timeout(Duration::from_secs(55), install).await.unwrap();
         match installed {
             Ok(()) => assert!(is_installed, "{breaks:?}"),
@@ -119,7 +120,8 @@ async fn a_binary_that_does_not_run_is_reported_with_the_reason() {
     pods.wait_until_running(&pod, |_| {}).await.unwrap();
     // `false --version` fails like a binary with a missing library.
     let binary = WorkerBinary::at(Path::new("/bin/false")).unwrap();
-    let error = pods.install(&pod, "mine:1", &binary).await.unwrap_err().to_string();
+    let error =
+        pods.install(&pod, "mine:1", &binary, &Default::default()).await.unwrap_err().to_string();
     assert!(error.contains("mine:1") && error.contains("a static binary"), "{error}");
     pods.remove(GRACE).await.unwrap();
 }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::fs;
 
+use procfs::process::{Process, Status};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
@@ -38,14 +39,16 @@ impl Collector for ProcessCollector {
             self.start_seconds,
         )?;
         // A value that cannot be read is left out, because 0 would be wrong.
-        if let Some(status) = Status::read() {
+        if let Ok(Status { vmrss: Some(resident_kib), threads, .. }) =
+            Process::myself().and_then(|process| process.status())
+        {
             gauge(
                 "process_resident_memory",
                 "Resident memory of the process",
                 Some(Unit::Bytes),
-                status.resident_bytes,
+                (resident_kib << 10) as f64,
             )?;
-            gauge("process_threads", "Threads of the process", None, status.threads)?;
+            gauge("process_threads", "Threads of the process", None, threads as f64)?;
         }
         if let Ok(open) = fs::read_dir("/proc/self/fd") {
             // Do not count the descriptor that `read_dir` itself has opened.
@@ -53,27 +56,6 @@ impl Collector for ProcessCollector {
             gauge("process_open_fds", "Open files and sockets", None, open as f64)?;
         }
         Ok(())
-    }
-}
-
-/// The values that are used from `/proc/self/status`.
-#[derive(Debug, PartialEq)]
-struct Status {
-    resident_bytes: f64,
-    threads: f64,
-}
-
-impl Status {
-    fn read() -> Option<Self> {
-        Self::parse(&fs::read_to_string("/proc/self/status").ok()?)
-    }
-
-    fn parse(text: &str) -> Option<Self> {
-        let number = |key: &str| -> Option<f64> {
-            let line = text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':'))?;
-            line.split_whitespace().next()?.parse().ok()
-        };
-        Some(Self { resident_bytes: number("VmRSS")? * 1024.0, threads: number("Threads")? })
     }
 }
 
@@ -90,20 +72,5 @@ impl Collector for TaskPanicCollector {
             None,
             MetricType::Counter,
         )?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_kernels_text_is_parsed() {
-        let status = "Name:\tx\nVmRSS:\t    1234 kB\nVmRSSx: 1 kB\nThreads:\t7\n";
-        let expected = Status { resident_bytes: 1234.0 * 1024.0, threads: 7.0 };
-        assert_eq!(Status::parse(status), Some(expected));
-        assert_eq!(Status::parse("Threads:\t7\n"), None);
-        let here = Status::read().unwrap();
-        assert!(here.resident_bytes > 65536.0 && here.threads >= 1.0, "{here:?}");
     }
 }

@@ -112,14 +112,10 @@ async fn a_memory_channel_connects_again() {
     assert!(broken.is_err());
 
     let server = serve_memory(&group.spawner(), &Echo::default(), incoming);
-    let retried = crate::backoff::retry(
-        crate::backoff::Backoff::SERVICE,
-        || 0.0,
-        || {
-            let mut client = client.clone();
-            async move { client.list_runs(wire::ListRunsRequest { stale: false }).await }
-        },
-    );
+    let retried = crate::backoff::retry(crate::backoff::Backoff::SERVICE, || {
+        let mut client = client.clone();
+        async move { client.list_runs(wire::ListRunsRequest { stale: false }).await }
+    });
     tokio::time::timeout(GRACE, retried).await.unwrap().unwrap();
 
     // Without a server the call fails instead of hanging.

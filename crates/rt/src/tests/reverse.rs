@@ -100,7 +100,7 @@ async fn a_listening_client_recovers_from_every_broken_connection() {
     for _ in 0..3 {
         server.cut.send_modify(|cuts| *cuts += 1);
         for client in [&first, &second] {
-            let retried = retry(Backoff::SERVICE, || 0.0, || report(client));
+            let retried = retry(Backoff::SERVICE, || report(client));
             tokio::time::timeout(GRACE, retried).await.unwrap().unwrap();
         }
     }
@@ -120,7 +120,7 @@ async fn a_client_reconnects_to_a_server_that_comes_back() {
     let client = listener.endpoints();
     for _ in 0..2 {
         let server = ReverseServer::start(listener.port());
-        let retried = retry(Backoff::SERVICE, || 0.0, || report(&client));
+        let retried = retry(Backoff::SERVICE, || report(&client));
         tokio::time::timeout(GRACE, retried).await.unwrap().unwrap();
         // The server always keeps one spare connection open.
         while server.opened.load(Ordering::Relaxed) < 2 {

@@ -319,7 +319,7 @@ impl PodWorker {
     async fn prepare(&self, on_progress: impl FnMut(&str)) -> Result<String, PodError> {
         let node = self.pod_client.wait_until_running(&self.pod, on_progress).await?;
         let SharedPodState { binary, inputs, .. } = &*self.shared;
-        self.pod_client.install_with_inputs(&self.pod, &self.worker.image, binary, inputs).await?;
+        self.pod_client.install(&self.pod, &self.worker.image, binary, inputs).await?;
         Ok(node)
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use multibeam_model::WorkerId;
 use multibeam_model::run::{ClusterSpec, RunSpec};
+use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::{Spawner, Task};
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_runs::grpc::server::host_name;
@@ -92,8 +93,14 @@ pub(super) fn start_local_workers(
                         }
                     }
                 };
-                let serving =
-                    serve_and_rejoin(config, coordinator, aggregator, shutdown, force_exit);
+                let serving = serve_and_rejoin(
+                    config,
+                    None,
+                    coordinator,
+                    Replicas::new("aggregator", aggregator),
+                    shutdown,
+                    force_exit,
+                );
                 if let Err(error) = serving.await {
                     tracing::error!(%error, "a worker has ended");
                 }

@@ -17,6 +17,7 @@ use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::Remark;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, REPORT_JSON, RunDirectory};
 use multibeam_run_format::run_json::{SpecsJson, SuiteJson};
 use multibeam_run_format::{RunJson, TargetJson};
@@ -61,8 +62,8 @@ pub(super) async fn write_dry_run_results(
         multibeam: env!("CARGO_PKG_VERSION").to_owned(),
         name: spec.name.clone(),
         mode: spec.mode.clone(),
-        not_certifiable: vec![NO_SPEC_RAN.to_owned()],
-        notes: vec![NO_SPEC_RAN.to_owned()],
+        not_certifiable: vec![Remark::new(NO_SPEC_RAN)],
+        notes: vec![Remark::new(NO_SPEC_RAN)],
         ended: Some(now_as_go_time()),
         verdict: Some(Verdict::Passed),
         seed,
@@ -91,7 +92,9 @@ async fn write_target(
         tempfile::tempdir_in(directory.internal_dir()).or_fail(ErrorKind::Environment)?;
     let started = now_as_go_time();
     let discovery =
-        discover_suite(&guard, &target.suite, None, empty_cache.path(), seed, spec.certified).await;
+        discover_suite(&guard, &target.suite, None, empty_cache.path(), seed, spec.certified)
+            .await
+            .map_err(|error| error.message);
     let discovery = discovery.map_err(Error::input)?;
     let summary = summary_of_target(spec, target, &discovery.catalog, started);
     let path = |name| directory.path().join(&target.dir_name).join(name);

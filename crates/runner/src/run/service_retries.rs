@@ -8,7 +8,7 @@ use multibeam_probe::Mode as ProbeMode;
 use multibeam_proto::aggregator::v1::{RunState, Verdict};
 use multibeam_proto::coordinator::v1::{ListRunsRequest, SubmitRequest};
 use multibeam_reader::RunResults;
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Backoff, retry};
 use multibeam_runs::fetch;
 use multibeam_runs::fetch::fetch_all_result_files;
 use multibeam_runs::grpc::served::RunClient;
@@ -42,7 +42,7 @@ const RECENT_RUNS_TO_CHECK: usize = 32;
 /// is no longer active, which closes `ended_runs`. `client` is connected to that coordinator.
 pub async fn retry_failures_of_ended_runs(client: RunClient, mut ended_runs: Receiver<RunId>) {
     let list_runs = || async { client.coordinator.clone().list_runs(ListRunsRequest {}).await };
-    let response = retry(Backoff::SERVICE, random, list_runs).await;
+    let response = retry(Backoff::SERVICE, list_runs).await;
     let rows = response.map(|response| response.into_inner().runs).unwrap_or_default();
     let recent_runs = rows.into_iter().rev().take(RECENT_RUNS_TO_CHECK);
     let recent_runs = recent_runs

@@ -5,6 +5,7 @@ use std::io::{self, BufReader, Write};
 use std::path::{Path, PathBuf};
 
 use multibeam_files::OutputDir;
+use multibeam_files::walk;
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_run_format::export::ExportMetadata;
 use multibeam_run_format::export::sonobuoy::{
@@ -25,21 +26,11 @@ use crate::snapshots;
 const JOURNAL_PLUGIN: &str = "systemd-logs";
 
 /// Writes a target's results as a Sonobuoy archive in `output_dir`, and returns the archive's path.
+/// The journals of nodes are included only on request.
 ///
 /// # Errors
 /// When its files cannot be read, or the archive cannot be written.
 pub fn sonobuoy_archive(
-    results: &RunResults,
-    target: &TargetJson,
-    metadata: &ExportMetadata,
-    output_dir: &Path,
-) -> Result<PathBuf, Error> {
-    write_sonobuoy_archive(results, target, metadata, true, output_dir)
-}
-
-/// Like [`sonobuoy_archive`], with a choice of where node journals go. With `journals_as_plugin`, they appear as the
-/// results of a `systemd-logs` plugin that passed. Otherwise they stay among the snapshot files.
-pub fn write_sonobuoy_archive(
     results: &RunResults,
     target: &TargetJson,
     metadata: &ExportMetadata,
@@ -170,18 +161,17 @@ fn add_tree(
     prefix: &str,
     include: &dyn Fn(&Path) -> bool,
 ) -> Result<(), ExportError> {
-    let mut entries: Vec<_> = match fs::read_dir(directory) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        entries => entries?.collect::<Result<_, _>>()?,
-    };
-    entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
-        let (kind, path) = (entry.file_type()?, entry.path());
-        let name = format!("{prefix}{}", entry.file_name().to_string_lossy());
-        if kind.is_dir() {
-            add_tree(tarball, &path, &format!("{name}/"), include)?;
-        } else if kind.is_file() && include(&path) {
-            add_file(tarball, &path, &name)?;
+    if !directory.try_exists()? {
+        return Ok(());
+    }
+    for entry in walk(directory) {
+        let entry = entry.map_err(io::Error::from)?;
+        if entry.file_type().is_file() && include(entry.path()) {
+            add_file(
+                tarball,
+                entry.path(),
+                &format!("{prefix}{}", entry.relative_path().display()),
+            )?;
         }
     }
     Ok(())

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use multibeam_evidence::record::{EVIDENCE_DIR, Evidence, FailedSpecEvidence};
+use multibeam_files::files_below;
 use multibeam_html_report::evidence::TargetEvidence;
-use multibeam_rt::walk::files_below;
 use multibeam_support::files::read_limited;
 
 use crate::files::read_lost_worker_files;

@@ -21,7 +21,7 @@ use super::tallies::AttemptTallies;
 use super::target::{HaltMode, SampledBatch, Target};
 use super::unconfirmed::UnconfirmedAttempts;
 use crate::SchedulerConfig;
-use crate::messages::{Input, Order, Output, SchedulerNotice};
+use crate::messages::{Input, Order, Output};
 use crate::state::passes::PassSchedule;
 
 /// The state of a run.
@@ -61,7 +61,7 @@ pub(crate) struct Run {
     pub(crate) pass_schedule: PassSchedule,
     /// The outputs of the current input.
     pub(crate) outputs: Vec<Output>,
-    pub(crate) notices: Vec<SchedulerNotice>,
+    pub(crate) notices: Vec<Output>,
 }
 
 /// The takeover state that is kept until the run ends.

@@ -13,7 +13,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::{AttemptId, GroupId, LossCause, NotRunCause, ProcessId, SessionId, TargetId};
 
-use crate::messages::{Output, SchedulerNotice};
+use crate::messages::Output;
 use crate::policy::limit::LoadLevel;
 use crate::state::group::{Group, GroupEnd, LiveAttempt};
 use crate::state::process::{Process, RunningAttempt, StopReason};
@@ -260,7 +260,7 @@ impl Run {
                 if let Some((retry, (tally, _))) = group.skip_retry.as_mut().zip(tally) {
                     group.serial_sessions.remove(&tally.session);
                     let is_new = retry.tried_on.insert(tally.cluster);
-                    self.notices.extend(is_new.then_some(SchedulerNotice::SkipRetryRefused));
+                    self.notices.extend(is_new.then_some(Output::SkipRetryRefused));
                 }
                 self.complete_attempt(attempt, false);
                 holder.and_then(|process| self.detach_attempt(attempt, process, false));

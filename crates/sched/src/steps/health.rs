@@ -5,7 +5,7 @@ use multibeam_model::link::StopMode;
 use multibeam_model::remark::ClusterFinding;
 use multibeam_model::{ClusterId, Moment, SessionId, TargetId};
 
-use crate::messages::SchedulerNotice;
+use crate::messages::Output;
 use crate::policy::recall::can_be_recalled;
 use crate::state::group::Group;
 use crate::state::health::ClusterHealth;
@@ -14,6 +14,16 @@ use crate::state::run::Run;
 use crate::tuning::RECHECK_INTERVAL;
 
 impl Run {
+    /// Ends a step with its outputs about the health of clusters and about skipped groups, which follow its orders.
+    pub(crate) fn emit_notices(&mut self, out: &mut Vec<Output>) {
+        for (&target, state) in &mut self.targets {
+            let ended = state.ended_skip_retries.drain(..);
+            self.notices.extend(ended.map(|group| Output::SkipRetriesEnded { target, group }));
+        }
+        let run_end = out.pop_if(|output| matches!(output, Output::RunEnded { .. }));
+        out.extend(self.notices.drain(..).chain(run_end));
+    }
+
     pub(super) fn update_health(&mut self) {
         let tracked = self
             .targets
@@ -88,11 +98,11 @@ impl Run {
             match (before.health(cluster), target.availability.health(cluster)) {
                 (ClusterHealth::Quarantined(_), ClusterHealth::Quarantined(_)) => {}
                 (ClusterHealth::Quarantined(_), _) => {
-                    self.notices.push(SchedulerNotice::QuarantineLifted { target: id, cluster });
+                    self.notices.push(Output::QuarantineLifted { target: id, cluster });
                 }
                 (_, ClusterHealth::Quarantined(reason)) => {
                     let reason = reason.clone();
-                    self.notices.push(SchedulerNotice::SetAside { target: id, cluster, reason });
+                    self.notices.push(Output::SetAside { target: id, cluster, reason });
                 }
                 _ => {}
             }

@@ -4,7 +4,7 @@
 use multibeam_model::SessionId;
 use multibeam_model::event::EventKind;
 
-use crate::messages::SchedulerNotice;
+use crate::messages::Output;
 use crate::state::run::Run;
 use crate::state::target::Exclusion;
 
@@ -34,7 +34,7 @@ impl Run {
             let reason = format!("its before-suite did not end within {secs} s");
             session.is_abandoned = true;
             target_state.excluded_clusters.insert(cluster, Exclusion::Refused(reason.clone()));
-            self.notices.push(SchedulerNotice::SetAside { target, cluster, reason });
+            self.notices.push(Output::SetAside { target, cluster, reason });
             self.pass_schedule.changed = true;
         }
         if is_first_warning {

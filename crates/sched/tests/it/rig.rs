@@ -22,7 +22,7 @@ use multibeam_model::{
 };
 use multibeam_sched::{
     Hints, Input, Order, Output, RecoveredRun, RecoveredTarget, Scheduler, SchedulerConfig,
-    SchedulerNotice, SchedulerTarget,
+    SchedulerTarget,
 };
 
 pub(crate) struct Rig {
@@ -30,6 +30,8 @@ pub(crate) struct Rig {
     sched: Scheduler,
     now: Moment,
     outputs: Vec<String>,
+    /// The outputs about the health of clusters, and about skips.
+    notices: Vec<Output>,
     sessions: BTreeMap<SessionId, TargetId>,
     ledger: Ledger,
     inventory: ProcessInventory,
@@ -103,6 +105,7 @@ impl Rig {
             config,
             now: Moment(0),
             outputs: Vec::new(),
+            notices: Vec::new(),
             sessions: BTreeMap::new(),
             ledger: Ledger::default(),
             inventory: ProcessInventory::default(),
@@ -290,9 +293,9 @@ impl Rig {
 
     /// The clusters that were quarantined since the last call, and why.
     pub(crate) fn take_quarantined(&mut self) -> Vec<(u32, String)> {
-        let notices = self.sched.take_notices().into_iter();
+        let notices = std::mem::take(&mut self.notices).into_iter();
         let quarantined = notices.filter_map(|notice| match notice {
-            SchedulerNotice::SetAside { cluster, reason, .. } => Some((cluster.0, reason)),
+            Output::SetAside { cluster, reason, .. } => Some((cluster.0, reason)),
             _ => None,
         });
         quarantined.collect()
@@ -300,10 +303,9 @@ impl Rig {
 
     /// Whether a cluster was restored since the last call.
     pub(crate) fn has_restored(&mut self) -> bool {
-        self.sched
-            .take_notices()
+        std::mem::take(&mut self.notices)
             .iter()
-            .any(|notice| matches!(notice, SchedulerNotice::QuarantineLifted { .. }))
+            .any(|notice| matches!(notice, Output::QuarantineLifted { .. }))
     }
 
     /// Marks the durations of these groups of target 0 as guessed.
@@ -462,6 +464,10 @@ impl Rig {
             Output::TargetEnded { target, verdict, .. } => {
                 self.outputs.push(format!("end t{target} {verdict}"))
             }
+            Output::SkipRetriesEnded { .. }
+            | Output::SkipRetryRefused
+            | Output::SetAside { .. }
+            | Output::QuarantineLifted { .. } => self.notices.push(output),
             Output::RunEnded { verdict } => self.outputs.push(format!("end of run {verdict}")),
         }
     }

@@ -4,6 +4,8 @@
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
+use multibeam_run_format::Remark;
+use multibeam_run_format::RemarkKind;
 use multibeam_run_format::expected::{ExpectedResults, ExpectedTarget};
 use multibeam_run_format::run_json::SpecsJson;
 use multibeam_run_format::summary::Interruption;
@@ -13,7 +15,6 @@ use multibeam_text::{count, join_with_and};
 use super::grouping::MergedTarget;
 use super::job::Part;
 use super::join::JoinedReport;
-use super::stored::rewrite_note;
 
 /// A merged run, to which the targets are added one by one.
 #[derive(Clone, Debug)]
@@ -112,7 +113,7 @@ impl MergedSummary {
             ..TargetJson::default()
         };
         let notes = sharding_notes(&used).into_iter().chain(target.repeats.iter().cloned());
-        self.run.notes.extend(notes.map(|note| format!("{}: {note}", target.name)));
+        self.run.notes.extend(notes.map(|note| Remark::new(note).about(&target.name)));
         for part in used {
             let Ok((run, source)) = &part.summary else { continue };
             let renamer = PartRenamer {
@@ -137,7 +138,9 @@ impl MergedSummary {
                 .fold(self.next_session, u32::max);
         }
         if joined.verdict != Verdict::Passed {
-            self.run.not_certifiable.push(format!("{}: {}", target.name, joined.verdict));
+            self.run
+                .not_certifiable
+                .push(Remark::not_passed(Some(joined.verdict)).about(&target.name));
         }
         self.run.verdict = self.run.verdict.max(merged.verdict);
         self.run.targets.push(merged);
@@ -186,8 +189,8 @@ impl MergedSummary {
     }
 
     fn mark_incomplete(&mut self, problem: String) -> String {
-        self.run.not_certifiable.push(problem.clone());
-        self.run.notes.push(problem.clone());
+        self.run.not_certifiable.push(Remark::new(&problem));
+        self.run.notes.push(Remark::new(&problem));
         self.run.verdict = self.run.verdict.max(Some(Verdict::Incomplete));
         problem
     }
@@ -235,7 +238,14 @@ impl MergedSummary {
         source: &TargetJson,
         renamer: &PartRenamer,
     ) {
-        let renamed = |line: &String| rewrite_note(line, run, source, &merged.name);
+        let renamed = |remark: &Remark| match remark.kind {
+            _ if remark.target.is_some() && !remark.is_about(source) => None,
+            RemarkKind::NotPassed | RemarkKind::Shard if remark.target.is_some() => None,
+            kind if kind == RemarkKind::OnlyPlugins || remark.target.is_some() => {
+                Some(remark.clone().about(&merged.name))
+            }
+            _ => Some(remark.clone()),
+        };
         for (from, to) in [
             (&run.notes, &mut self.run.notes),
             (&run.not_certifiable, &mut self.run.not_certifiable),

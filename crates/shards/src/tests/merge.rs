@@ -71,7 +71,7 @@ fn run(full_catalog: &Catalog, shard: Option<Shard>, failing: &[u32], second: i6
     });
     let summary = json!({
         "format": 1, "run": id, "name": "n", "started": started, "ended": ended, "resumed": [], "verdict": verdict,
-        "notCertifiable": Vec::from_iter(shard.map(|shard| format!("t: {}", shard.not_certifiable_reason()))),
+        "notCertifiable": Vec::from_iter(shard.map(|shard| format!("t: {}", multibeam_run_format::Remark::shard(shard)))),
         "seed": 1, "matrixJunit": false, "cleaned": [], "targets": [target],
     });
     let divided = json!({"suite": shard_catalog.suite_digest, "clusterVersion": "v1.36.2", "division": division});
@@ -279,7 +279,7 @@ fn the_newer_result_of_a_retried_job_counts() {
     let passed_on_retry = merge_with_retry(&all_lines, third_shard(&full_catalog, &[], 60));
     assert_eq!(passed_on_retry.verdict, Some(Verdict::Passed));
     assert_eq!(
-        passed_on_retry.notes[1],
+        passed_on_retry.notes[1].to_string(),
         "t: shard 3/3 (run r60-3) repeats run r3-3, which ended as failed and does not count"
     );
     assert_eq!(
@@ -338,5 +338,8 @@ fn a_matrix_is_sorted_into_targets() {
         merged.targets[1].sessions.iter().map(|session| (session.session, &*session.cluster)),
     );
     assert_eq!(sessions, [(2, "t-cilium-1.20-kind-shard-1"), (3, "t-cilium-1.20-kind-shard-2")]);
-    assert_eq!(merged.not_certifiable, ["t-cilium/1.20: failed"]);
+    assert_eq!(
+        serde_json::json!(merged.not_certifiable),
+        serde_json::json!(["t-cilium/1.20: failed"])
+    );
 }

@@ -20,7 +20,7 @@ use multibeam_run_format::plugins::{PLUGINS, PluginJson};
 use multibeam_runner::run_file::clusters::strip_cluster_prefix;
 use multibeam_runs::access::RunAccess;
 use multibeam_runs::conclusion::{is_run_active, wait_for_run_files};
-use multibeam_runs::export::write_sonobuoy_archive;
+use multibeam_runs::export::sonobuoy_archive;
 use multibeam_runs::paste::{RunAt, format_command};
 use multibeam_runs::read::RunResults;
 use multibeam_runs::snapshots::SNAPSHOTS_DIR;
@@ -274,7 +274,7 @@ pub(super) fn ensure_archive(results: &RunResults) -> Result<(PathBuf, String), 
             .internal_dir()
             .join(NO_SYSTEMD_LOGS_MARKER)
             .exists();
-        write_sonobuoy_archive(results, target, &metadata, has_journals, &directory)?;
+        sonobuoy_archive(results, target, &metadata, has_journals, &directory)?;
     }
     let started = jiff::Timestamp::from_second(metadata.started).unwrap_or_default();
     let uuid = multibeam_run_format::export::sonobuoy::uuid(&metadata);

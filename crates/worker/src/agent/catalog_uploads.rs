@@ -44,6 +44,8 @@ impl CatalogUploads {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use multibeam_rt::backoff::{Backoff, retry};
     use tonic::Status;
 
@@ -54,7 +56,11 @@ mod tests {
         let mut uploads = CatalogUploads::default();
         let endless_upload = || async {
             let unavailable = || async { Err::<(), _>(Status::unavailable("nobody there")) };
-            let _ = retry(Backoff::SERVICE, || 0.0, unavailable).await;
+            let _ = retry(
+                Backoff::new(Duration::from_millis(100), Duration::from_secs(5), 0.0),
+                unavailable,
+            )
+            .await;
         };
         let (a, b) = (RunId("a".into()), RunId("b".into()));
         uploads.start(a.clone(), endless_upload());

@@ -14,7 +14,7 @@ use multibeam_model::{ProcessId, RunId, SessionId};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::reports::reports_client::ReportsClient;
 use multibeam_proto::reports::{ReadRequest, ReadResponse};
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Backoff, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::Replicas;
 use tonic::Status;
@@ -95,7 +95,7 @@ impl EndReports {
             known: local_processes,
             waits: waits_for_other_clusters,
         };
-        let ledger_reports = match retry(Backoff::SERVICE, random, || {
+        let ledger_reports = match retry(Backoff::SERVICE, || {
             self.read_from_ledger(request.clone())
         })
         .await

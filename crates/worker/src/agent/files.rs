@@ -4,15 +4,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
+use multibeam_files::files_below;
 use multibeam_model::incident::OutputCut;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::files_client::FilesClient;
 use multibeam_proto::coordinator::v1::{PutFileRequest, TargetFile};
 use multibeam_proto::{MAX_FILE_BYTES, MAX_MESSAGE_BYTES};
-use multibeam_rt::backoff::{Backoff, Recover as _, Recovery, random};
+use multibeam_rt::backoff::{Backoff, Recover as _, Recovery};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::limits::UPLOAD_DEADLINE;
-use multibeam_rt::walk::files_below;
 use tokio::io::AsyncReadExt as _;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
@@ -67,7 +67,7 @@ impl FileUploader {
                 }
                 result => return result.map(drop),
             }
-            sleep(Backoff::SERVICE.delay(failures, random())).await;
+            sleep(Backoff::SERVICE.delay(failures)).await;
             failures += 1;
         }
     }

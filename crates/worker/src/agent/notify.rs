@@ -7,7 +7,7 @@ use multibeam_model::remark::{ClusterFinding, Remark, WorkerNotice};
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::TellRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Backoff, retry};
 use multibeam_rt::endpoints::Endpoints;
 
 /// How long a notice waits for a coordinator.
@@ -54,7 +54,7 @@ impl NoticeSender {
             target: self.target.0,
             remark_json: serde_json::to_vec(remark).unwrap_or_default().into(),
         };
-        let sent = retry(Backoff::SERVICE, random, || {
+        let sent = retry(Backoff::SERVICE, || {
             let (mut client, request) = (self.client.clone(), request.clone());
             async move { client.tell(request).await }
         });

@@ -71,23 +71,6 @@ pub(super) async fn prepare_target(
     Ok((target, prepared))
 }
 
-/// Discovers a suite's specs as a worker does: in its directory, and with its environment. Workers in this OS process
-/// then reuse the result.
-///
-/// # Errors
-/// A message for the user that describes the problem and how to fix it.
-pub async fn discover_suite(
-    guard: &GuardProgram,
-    suite: &SuiteSpec,
-    binary: Option<&Path>,
-    cache: &Path,
-    seed: i64,
-    certified: bool,
-) -> Result<Discovery, String> {
-    let discovery = try_discover_suite(guard, suite, binary, cache, seed, certified).await;
-    discovery.map_err(|error| error.message)
-}
-
 /// Why a suite cannot be run.
 #[derive(Debug)]
 pub struct UnusableSuite {
@@ -97,11 +80,12 @@ pub struct UnusableSuite {
     pub selects_nothing: bool,
 }
 
-/// Like [`discover_suite`], with a typed error.
+/// Discovers a suite's specs as a worker does: in its directory, and with its environment. Workers in this OS process
+/// then reuse the result.
 ///
 /// # Errors
-/// If the suite cannot be discovered, or selects no spec.
-pub async fn try_discover_suite(
+/// A message for the user that describes the problem and how to fix it.
+pub async fn discover_suite(
     guard: &GuardProgram,
     suite: &SuiteSpec,
     binary: Option<&Path>,

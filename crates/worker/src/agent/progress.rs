@@ -102,7 +102,7 @@ impl ProgressResponder {
     }
 }
 
-/// Forwards the progress requests of the active coordinator. Returns if the coordinator is too old to support them.
+/// Forwards the progress requests of the active coordinator. Returns if the coordinator refuses to send them.
 async fn listen(
     mut client: ProgressClient<Endpoints>,
     request: ListenRequest,

@@ -5,10 +5,10 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use multibeam_files::files_below;
 use multibeam_model::incident::OutputCut;
 use multibeam_model::secrets::Redactor;
 use multibeam_redact::SecretCleaner;
-use multibeam_rt::walk::files_below;
 use tempfile::NamedTempFile;
 
 use super::credentials::CredentialsDirectory;

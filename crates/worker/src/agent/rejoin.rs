@@ -14,25 +14,12 @@ const REJOIN_DELAY: Duration = Duration::from_secs(1);
 /// Like [`Agent::serve`], but restarts each time the worker's lease expires. `config` gets the start count, from 1, and
 /// must return a different worker id each time.
 ///
+/// A `setup` provides the suite for the cluster's Kubernetes version. With one, the caller must also run
+/// [`super::monitor_ledger`].
+///
 /// # Errors
 /// [`AgentError::Refused`] if the coordinator refuses the worker permanently.
 pub async fn serve_and_rejoin<S: Future<Output = ()>, H: Future<Output = ()>>(
-    config: impl Fn(u32) -> AgentConfig,
-    coordinator: Endpoints,
-    aggregator: Endpoints,
-    shutdown: impl Fn() -> S,
-    force: impl Fn() -> H,
-) -> Result<(), AgentError> {
-    let aggregators = Replicas::new("aggregator", aggregator);
-    serve_with_setup(config, None, coordinator, aggregators, shutdown, force).await
-}
-
-/// Like [`serve_and_rejoin`], with an optional `setup` that provides the suite for the cluster's Kubernetes version.
-/// With a `setup`, the caller must also run [`super::monitor_ledger`].
-///
-/// # Errors
-/// As for [`serve_and_rejoin`].
-pub async fn serve_with_setup<S: Future<Output = ()>, H: Future<Output = ()>>(
     config: impl Fn(u32) -> AgentConfig,
     setup: Option<Arc<dyn TargetSetup>>,
     coordinator: Endpoints,

@@ -21,7 +21,7 @@ use multibeam_model::{Epoch, Moment, ProcessId, RunId, SessionId, TargetId};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::progress::progress_client::ProgressClient;
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Backoff, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::SpawnBoxed as _;
@@ -357,7 +357,7 @@ impl ActiveRuns {
         let Some(prepared_target) = self.worker_state.target(&run, target) else { return };
         let worker_state = Arc::clone(&self.worker_state);
         self.uploads.start(run.clone(), async move {
-            let sent = retry(Backoff::SERVICE, random, || {
+            let sent = retry(Backoff::SERVICE, || {
                 worker_state.upload_catalog(&run, target, &prepared_target)
             })
             .await;

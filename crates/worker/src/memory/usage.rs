@@ -1,7 +1,8 @@
 //! How much memory processes use, including their descendants.
 
 use std::collections::BTreeMap;
-use std::fs;
+
+use procfs::process::{Process, Status};
 
 use crate::guard::tree;
 
@@ -18,17 +19,11 @@ pub(super) fn bytes_per_tree(
 }
 
 fn process_bytes(pid: i32) -> Option<u64> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    Some(parse_status_bytes(&status))
+    Some(undroppable_bytes(&Process::new(pid).ok()?.status().ok()?))
 }
 
-fn parse_status_bytes(status: &str) -> u64 {
-    let kib = |line: &str| {
-        let (name, value) = line.split_once(':')?;
-        let counts = ["RssAnon", "RssShmem", "VmSwap"].contains(&name);
-        value.trim().strip_suffix(" kB").filter(|_| counts)?.parse::<u64>().ok()
-    };
-    status.lines().filter_map(kib).sum::<u64>() << 10
+fn undroppable_bytes(status: &Status) -> u64 {
+    [status.rssanon, status.rssshmem, status.vmswap].into_iter().flatten().sum::<u64>() << 10
 }
 
 #[cfg(test)]
@@ -37,9 +32,10 @@ mod tests {
 
     #[test]
     fn files_do_not_count() {
-        let status = "Name:\tRssAnon\nVmRSS:\t 900 kB\nRssAnon:\t 300 kB\nRssFile:\t 500 kB\n\
-                      RssShmem:\t 100 kB\nVmSwap:\t 7 kB\nThreads:\t3\n";
-        assert_eq!(parse_status_bytes(status), 407 << 10);
+        let mut status = Process::myself().unwrap().status().unwrap();
+        (status.rssanon, status.rssfile, status.rssshmem, status.vmswap) =
+            (Some(300), Some(500), Some(100), Some(7));
+        assert_eq!(undroppable_bytes(&status), 407 << 10);
     }
 
     #[test]

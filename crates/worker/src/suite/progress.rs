@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use nix::sys::signal::Signal;
+use procfs::process::Process;
 use tokio::sync::broadcast;
 
 /// How many reports are buffered. A console that falls further behind loses the oldest ones.
@@ -27,10 +28,8 @@ pub(crate) fn publish(report: Bytes) {
 /// checks for a handler of the last real-time signal, which Go's runtime installs.
 pub(crate) fn survives_progress_signal(pid: i32) -> bool {
     const LAST_REAL_TIME_SIGNAL: u32 = 64;
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
     let caught =
-        caught.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or_default();
+        Process::new(pid).and_then(|process| process.status()).map_or(0, |status| status.sigcgt);
     [Signal::SIGUSR1 as u32, LAST_REAL_TIME_SIGNAL]
         .iter()
         .all(|signal| caught >> (signal - 1) & 1 == 1)

@@ -13,7 +13,7 @@ use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::group_client::GroupClient;
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Backoff, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::pki;
@@ -257,7 +257,7 @@ fn client_with_size_limits(endpoints: Endpoints) -> LedgerClient<Endpoints> {
 impl Admin {
     /// Removes a member. Only waits until the removal has started.
     pub(crate) async fn remove(&self, node: u64) -> Outcome<()> {
-        let changed = retry(Backoff::SERVICE, random, || {
+        let changed = retry(Backoff::SERVICE, || {
             let mut client = self.client.clone();
             async move { client.remove_member(wire::RemoveMemberRequest { node, force: false }).await }
         });
@@ -267,7 +267,7 @@ impl Admin {
     /// Adds a new member. It gets its vote automatically.
     pub(crate) async fn add(&self, node: u64) -> Outcome<()> {
         let address = &self.urls[node as usize - 1];
-        let changed = retry(Backoff::SERVICE, random, || {
+        let changed = retry(Backoff::SERVICE, || {
             let (mut client, address) = (self.client.clone(), address.clone());
             async move { client.add_member(wire::AddMemberRequest { node, address }).await }
         });
@@ -276,7 +276,7 @@ impl Admin {
 
     /// The members as the leader sees them.
     async fn list(&self) -> Outcome<wire::ListMembersResponse> {
-        let response = retry(Backoff::SERVICE, random, || {
+        let response = retry(Backoff::SERVICE, || {
             let mut client = self.client.clone();
             async move { client.list_members(wire::ListMembersRequest { stale: false }).await }
         });

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Backoff, retry};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 use tonic::Status;
@@ -137,7 +137,7 @@ pub(crate) async fn time_to_first_write<S: Store>(
 
 /// Sends an item like workers do: repeats the call as long as that can help.
 async fn put<S: Store>(client: &S, item: &S::Item) -> Result<(), Status> {
-    retry(Backoff::SERVICE, random, || client.put(item.clone())).await
+    retry(Backoff::SERVICE, || client.put(item.clone())).await
 }
 
 #[cfg(test)]

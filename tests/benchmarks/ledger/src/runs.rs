@@ -13,7 +13,7 @@ use multibeam_model::{
 };
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_proto::aggregator::v1::{ProposeRequest, ReadRunRequest};
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Backoff, retry};
 use multibeam_rt::clock::wall_ns;
 use multibeam_rt::endpoints::Endpoints;
 
@@ -107,7 +107,7 @@ impl Coordinator {
     pub(crate) async fn sealed(&self, client: &LedgerClient<Endpoints>) -> Outcome<usize> {
         let mut sealed = 0;
         for run in (1..=self.runs_created).map(run_id) {
-            let answer = retry(Backoff::SERVICE, random, || {
+            let answer = retry(Backoff::SERVICE, || {
                 let (mut client, run) = (client.clone(), run.0.clone());
                 async move { client.read_run(ReadRunRequest { run, ..Default::default() }).await }
             });
@@ -120,7 +120,7 @@ impl Coordinator {
 
     async fn propose(&self, commands: Vec<Command>) -> Outcome<Vec<Reply>> {
         let commands: Vec<Bytes> = commands.iter().map(|command| command.encode().into()).collect();
-        let answer = retry(Backoff::SERVICE, random, || {
+        let answer = retry(Backoff::SERVICE, || {
             let (mut client, commands) = (self.client.clone(), commands.clone());
             async move { client.propose(ProposeRequest { commands }).await }
         });

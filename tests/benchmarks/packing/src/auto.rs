@@ -101,7 +101,7 @@ impl RealRun {
         let states =
             self.environment.scheduler_snapshots(&self.scenario, &self.actual_durations, &times);
         let ratios = states.iter().zip(times).map(|(scheduler, now)| {
-            let estimate = remaining_times(scheduler, &self.scenario, now)
+            let estimate = remaining_times(&Default::default(), scheduler, &self.scenario, now)
                 .expect("it is in progress")[&TARGET];
             estimate.div_duration_f64(end - now.since(start))
         });

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use multibeam_e2e::{Program, wait_for};
-use multibeam_rt::walk::files_below;
+use multibeam_files::files_below;
 use nix::sys::signal::Signal::{SIGINT, SIGKILL, SIGTERM};
 use serde_json::Value;
 

@@ -1,9 +1,10 @@
 //! A run that is stopped cleans up and reports what `ginkgo -p` would, and can be resumed.
 
 use std::os::unix::process::CommandExt as _;
+use std::process::Command;
 
 use multibeam_e2e::{Program, RunFile, wait_for};
-use nix::sys::signal::Signal::{SIGINT, SIGKILL, SIGTERM};
+use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGKILL, SIGTERM};
 use serde_json::{Value, json};
 
 use crate::in_cluster::with_launcher;
@@ -106,6 +107,26 @@ fn slow_a_ctrl_c_that_arrives_twice_counts_once() {
         SignalScope::Group.send(run, SIGINT);
         run.signal(SIGTERM);
     });
+}
+
+#[test]
+fn slow_a_hangup_stops_the_run_except_under_nohup() {
+    check_stop_and_resume(&suite(&["tidy"], local_target), |_, run| run.signal(SIGHUP));
+
+    let suite = suite(&["tidy"], local_target);
+    let (plain, mut nohup) = (suite.command(RUN), Command::new("nohup"));
+    nohup.arg(plain.get_program()).args(plain.get_args()).current_dir(suite.scratch.path());
+    for (name, value) in plain.get_envs() {
+        match value {
+            Some(value) => nohup.env(name, value),
+            None => nohup.env_remove(name),
+        };
+    }
+    let run = Program::start(nohup);
+    wait_for_both(&suite, "It");
+    run.signal(SIGHUP);
+    suite.unpause();
+    let _ = run.wait().expect(0);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use multibeam_model::link::{ProcessEvent, ProcessOrder};
 use multibeam_model::outcome::{LossCause, ProcessEnd, SpecState, Verdict};
 use multibeam_model::record::{AttemptState, RunRecord};
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, Timestamp, WorkerId};
-use multibeam_sched::{Input, Output, Scheduler, SchedulerNotice};
+use multibeam_sched::{Input, Output, Scheduler};
 
 use super::Stage;
 use super::committer::Effect;
@@ -230,19 +230,6 @@ impl World {
         let mut out = Vec::new();
         run.scheduler.handle(now, input, &mut out);
         let has_deferred = run.scheduler.has_deferred_pass();
-        for notice in run.scheduler.take_notices() {
-            let may_refuse = self.setting.has_old_ledger || self.fault.is_some();
-            assert!(
-                may_refuse || notice != SchedulerNotice::SkipRetryRefused,
-                "this ledger takes offers"
-            );
-            self.counts.count(match notice {
-                SchedulerNotice::SkipRetriesEnded { .. } => "offer ended",
-                SchedulerNotice::QuarantineLifted { .. } => "cluster restored",
-                SchedulerNotice::SetAside { .. } => "cluster set aside",
-                SchedulerNotice::SkipRetryRefused => "offer refused",
-            });
-        }
         if has_deferred {
             self.counts.count("scheduler defers a full pass");
         }
@@ -311,6 +298,14 @@ impl World {
             Output::TargetEnded { target, verdict, cause } => {
                 let end = Decision::EndTarget { target, verdict, cause, at: Timestamp(3) };
                 self.queue_effect(n, Effect { decisions: vec![end], ..Effect::default() });
+            }
+            Output::SkipRetriesEnded { .. } => self.counts.count("offer ended"),
+            Output::QuarantineLifted { .. } => self.counts.count("cluster restored"),
+            Output::SetAside { .. } => self.counts.count("cluster set aside"),
+            Output::SkipRetryRefused => {
+                let may_refuse = self.setting.has_old_ledger || self.fault.is_some();
+                assert!(may_refuse, "this ledger takes offers");
+                self.counts.count("offer refused");
             }
             Output::RunEnded { verdict } => {
                 self.counts.count(match verdict {

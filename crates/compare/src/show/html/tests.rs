@@ -23,14 +23,14 @@ fn hostile(text: &str) -> Run {
 fn text_from_reports_is_escaped() {
     let attack =
         "\"'><script>alert(1)</script><img src=x onerror=alert(1)>\u{202e}\u{0}\u{1b}[2J&lt;";
-    let page = page(&compare(&[hostile(attack)], &[], None).unwrap());
+    let page = page(&compare(&[hostile(attack)], &[], None).unwrap(), &Default::default());
     assert!(!page.contains("<script>alert") && !page.contains("<img"), "{page}");
     assert!(!page.contains(['\u{202e}', '\u{0}', '\u{1b}']));
 }
 
 #[test]
 fn every_group_is_in_the_matrix_and_has_its_details() {
-    let page = page(&fixture::nightly());
+    let page = page(&fixture::nightly(), &Default::default());
     // Three with IPVS, nine of the spec that fails everywhere, and two without an explanation.
     assert_eq!(page.matches("<td class=\"failed\"><i>failed</i></td>").count(), 3 + 9 + 2);
     assert!(page.contains("1. kube-proxy=ipvs") && page.contains("id=\"group-1\""));
@@ -43,8 +43,8 @@ proptest! {
 
     #[test]
     fn text_from_reports_cannot_open_an_element(text in "[<>&\"'/a-z =!-]{0,40}") {
-        let plain = page(&compare(&[hostile("plain")], &[], None).unwrap());
-        let other = page(&compare(&[hostile(&text)], &[], None).unwrap());
+        let plain = page(&compare(&[hostile("plain")], &[], None).unwrap(), &Default::default());
+        let other = page(&compare(&[hostile(&text)], &[], None).unwrap(), &Default::default());
         prop_assume!(!text.trim().is_empty());
         let elements = |page: &str| page.matches('<').count();
         prop_assert_eq!(elements(&plain), elements(&other));

@@ -15,7 +15,7 @@ pub fn relative_url(from: &str, to: &str) -> String {
 
 /// Percent-encodes a URL component.
 pub fn encode_url_component(text: &str) -> String {
-    multibeam_text::percent_encode(text, b"-._~")
+    multibeam_text::percent_encode(text)
 }
 
 #[cfg(test)]

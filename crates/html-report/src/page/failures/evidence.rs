@@ -4,7 +4,7 @@ use multibeam_evidence::cause::FailureObservations;
 use multibeam_evidence::record::{EVIDENCE_FILE, Incident, Obstacle, Pod, Service};
 use multibeam_html::{Markup, definition_list, escape_unprintable, html};
 use multibeam_text::count;
-use multibeam_text::percent_encode;
+use multibeam_text::percent_encode_path;
 
 use crate::evidence::FailureEvidence;
 use crate::page::formatting::format_time;
@@ -64,5 +64,5 @@ pub(super) fn render_evidence(
 
 /// A relative URL for `path` that cannot escape the report's directory.
 fn relative_url(path: &str) -> String {
-    format!("./{}", percent_encode(path, b"/-._").replace("../", "_/"))
+    format!("./{}", percent_encode_path(path).replace("../", "_/"))
 }

@@ -11,10 +11,10 @@ use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_run_dir::{FinishingStep, Phase, RunDirOwner};
+use multibeam_run_format::Remark;
 use multibeam_run_format::RunJson;
 use multibeam_run_format::plugins::{
-    Driver, ONLY_PLUGINS_REASON, PLUGIN_JSON_FORMAT, PluginJson, PluginState, ResultFormat,
-    latest_time, worst_verdict,
+    Driver, PLUGIN_JSON_FORMAT, PluginJson, PluginState, ResultFormat, latest_time, worst_verdict,
 };
 use multibeam_run_format::run_json::TargetJson;
 use multibeam_runs::plugin_records::{read_all_plugin_records, write_plugin_record};
@@ -78,7 +78,7 @@ pub(crate) fn save_plugin_plan(
     let summary = RunJson {
         multibeam: env!("CARGO_PKG_VERSION").to_owned(),
         name: spec.name.clone(),
-        not_certifiable: vec![ONLY_PLUGINS_REASON.to_owned()],
+        not_certifiable: vec![Remark::only_plugins()],
         targets: targets.collect(),
         ..RunJson::new(directory.name(), GoTime::from_unix_nanos(created.0))
     };

@@ -10,6 +10,7 @@ use multibeam_durations::{History, Labels, file};
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::{RunResults, own};
 use multibeam_run_dir::RunDirOwner;
+use multibeam_run_format::Remark;
 use multibeam_run_format::RunJson;
 use multibeam_run_format::expected::{ExpectedResults, MatrixScope};
 use multibeam_run_format::layout::{HTML_REPORT, RunDirectory, TIMELINE};
@@ -60,24 +61,12 @@ impl Merge {
     /// Merges the runs into a new run, and compares its failures with `known_failures`, a file that lists known
     /// failures. The known-failure files that the individual jobs used are ignored. Missing, damaged, and unrelated
     /// shards are not errors: they make the run incomplete.
+    /// With a run file, the merged run is incomplete unless it has all of the run file's targets.
     ///
     /// # Errors
     /// When there is no run at all, or the files cannot be written. Also when `known_failures` is given and a job ran
     /// in certified-conformance mode, which allows no known failures.
     pub fn perform(
-        &self,
-        known_failures: Option<&Path>,
-        notices: &Notices,
-    ) -> Result<Outcome, Error> {
-        self.perform_with_run_file(None, known_failures, notices)
-    }
-
-    /// Like [`Self::perform`]. With a run file, the merged run is incomplete unless it has all of the run file's
-    /// targets, and `known_failures` defaults to the run file's `known_failures` setting.
-    ///
-    /// # Errors
-    /// As [`Self::perform`], and when the run file has mistakes.
-    pub fn perform_with_run_file(
         &self,
         run_file: Option<&Path>,
         known_failures: Option<&Path>,
@@ -231,7 +220,7 @@ fn merge_job_files(
     let messages = targets
         .iter()
         .flat_map(|target| target.repeats.iter().map(|note| format!("{}: {note}", target.name)));
-    summary.run.notes.extend(inputs.superseded_failures.iter().cloned());
+    summary.run.notes.extend(inputs.superseded_failures.iter().map(Remark::new));
     let messages = messages.chain(inputs.superseded_failures.iter().cloned()).chain(read_errors);
     let mut warnings: Vec<String> =
         messages

@@ -5,6 +5,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use multibeam_files::walk;
 use multibeam_ginkgo::render::{ReportDialect, ReportSource, console};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_reader::checksums::{CHECKSUMS_FILE, COMMAND_JOB_FILE};
@@ -189,17 +190,15 @@ pub(super) fn copy_snapshot(
 
 /// Recursively copies the entries of a directory that `include` accepts. Skips hidden files and symlinks.
 fn copy_tree(from: &Path, to: &Path, include: &dyn Fn(&str) -> bool) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
+    let entries = walk(from).into_iter().filter_entry(|entry| {
+        !entry.is_hidden() && (entry.depth() > 1 || include(&entry.file_name().to_string_lossy()))
+    });
+    for entry in entries {
         let entry = entry?;
-        let (name, kind) = (entry.file_name(), entry.file_type()?);
-        if name.as_encoded_bytes().starts_with(b".") || !include(&name.to_string_lossy()) {
-            continue;
-        }
-        if kind.is_dir() {
-            copy_tree(&entry.path(), &to.join(name), &|_| true)?;
-        } else if kind.is_file() {
-            fs::create_dir_all(to)?;
-            io::copy(&mut fs::File::open(entry.path())?, &mut fs::File::create(to.join(name))?)?;
+        if entry.file_type().is_file() {
+            let to = to.join(entry.relative_path());
+            to.parent().map_or(Ok(()), fs::create_dir_all)?;
+            io::copy(&mut fs::File::open(entry.path())?, &mut fs::File::create(to)?)?;
         }
     }
     Ok(())

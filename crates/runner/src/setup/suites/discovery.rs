@@ -12,7 +12,7 @@ use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::notice::Notices;
 use multibeam_support::shown_path::shown_path;
 use multibeam_text::{count, sanitize_line};
-use multibeam_worker::agent::{UnusableSuite, has_no_specs, try_discover_suite};
+use multibeam_worker::agent::{UnusableSuite, discover_suite, has_no_specs};
 use multibeam_worker::discover::Discovery;
 use multibeam_worker::suite::process::GuardProgram;
 
@@ -62,7 +62,7 @@ pub async fn discover_all(
             let name = display_name(suite);
             let started = Instant::now();
             notices.step(format_args!("reading the specs of {name}"));
-            let result = try_discover_suite(guard, suite, None, cache, seed, run.certified).await;
+            let result = discover_suite(guard, suite, None, cache, seed, run.certified).await;
             if let Ok(discovery) = &result {
                 notices.step(discovery_message(&name, discovery, started.elapsed()));
             }

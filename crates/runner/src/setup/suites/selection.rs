@@ -110,8 +110,7 @@ pub async fn load(
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
-    let mut options = RunOptions::default();
-    options.mode = mode;
+    let options = RunOptions { mode, ..RunOptions::default() };
     load_or_generate(file, selection, &options, RunFilePurpose::Run, None, path_checks, notices)
         .await
 }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use multibeam_fixtures::Rng;
 use multibeam_model::{AttemptId, ClusterId, GroupId, Moment, ProcessId};
-use multibeam_sched::SchedulerNotice;
 
 use super::plan::{GroupBehavior, SimGroup};
 use super::world::World;
@@ -71,21 +70,5 @@ impl World {
             Symptom::Hangs | Symptom::Stalls | Symptom::None => return group,
         };
         SimGroup { behavior, duration, ..group }
-    }
-
-    pub(crate) fn act_on_notices(&mut self) {
-        for notice in self.sched.take_notices() {
-            if self.crash_if_due() {
-                return;
-            }
-            self.trace.push(format!("{} {notice:?}", self.now.0));
-            match notice {
-                SchedulerNotice::SkipRetriesEnded { .. } => self.cover("an offer ended"),
-                SchedulerNotice::QuarantineLifted { .. } => self.cover("a cluster restored"),
-                SchedulerNotice::SetAside { .. } => self.cover("a cluster set aside"),
-                // Here a refusal can overtake the seal that explains it.
-                SchedulerNotice::SkipRetryRefused => {}
-            }
-        }
     }
 }

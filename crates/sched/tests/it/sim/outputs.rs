@@ -74,6 +74,11 @@ impl World {
                 let previous = self.ended.insert(target, (verdict, cause));
                 assert!(previous.is_none(), "a target ends once");
             }
+            Output::SkipRetriesEnded { .. } => self.cover("an offer ended"),
+            Output::QuarantineLifted { .. } => self.cover("a cluster restored"),
+            Output::SetAside { .. } => self.cover("a cluster set aside"),
+            // Here a refusal can overtake the seal that explains it.
+            Output::SkipRetryRefused => {}
             Output::RunEnded { verdict } => self.verdict = Some(verdict),
         }
     }

@@ -441,7 +441,6 @@ impl World {
             self.trace.push(format!("{} {output:?}", self.now.0));
             self.perform(output);
         }
-        self.act_on_notices();
     }
 
     /// Occasionally returns a load sample from a random worker.

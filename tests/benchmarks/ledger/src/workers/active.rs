@@ -7,7 +7,7 @@ use multibeam_model::RunId;
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Backoff, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::identity::Role;
 use multibeam_rt::tls::Security;
@@ -66,7 +66,7 @@ impl ActiveCoordinator {
         let spec = serde_json::to_vec(&runs::run_spec(clusters, per_cluster))?;
         let request =
             wire::SubmitRequest { spec_json: spec.into(), ..wire::SubmitRequest::default() };
-        let answer = retry(Backoff::SERVICE, random, || {
+        let answer = retry(Backoff::SERVICE, || {
             let (mut client, request) = (self.client.clone(), request.clone());
             async move { client.submit(request).await }
         });

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use multibeam_e2e::{Program, copy_program, program_path};
-use multibeam_rt::walk::files_below;
+use multibeam_files::files_below;
 use zip::write::SimpleFileOptions;
 use zip::{ZipArchive, ZipWriter};
 

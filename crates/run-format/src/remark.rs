@@ -1,0 +1,212 @@
+//! The entries of `notCertifiable` and `notes` in `run.json`.
+
+use std::fmt;
+
+use multibeam_model::idle_waits;
+use multibeam_model::outcome::Verdict;
+use serde::{Deserialize, Serialize};
+
+use crate::run_json::{RunJson, TargetJson};
+use crate::stored;
+
+/// A reason why results cannot be certified, or a note for a reviewer. It is stored as the sentence that it displays.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub struct Remark {
+    /// The name of the target that the remark is about; `None` if it is about the whole run.
+    pub target: Option<String>,
+    /// What the remark says.
+    pub kind: RemarkKind,
+    /// The sentence, without the target's name.
+    pub text: String,
+}
+
+/// What a [`Remark`] says, where an answer depends on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RemarkKind {
+    /// The run has no `--mode`, and did not request certification.
+    NotRequested,
+    /// There is no suite, but only plugins.
+    OnlyPlugins,
+    /// The target had `--skip-idle-waits`.
+    IdleWaits,
+    /// The target has not passed.
+    NotPassed,
+    /// The target is one shard.
+    Shard,
+    /// The target's release has no known list of required tests.
+    RequiredTestsUnknown,
+    /// Something that only people read.
+    Other,
+}
+
+impl Remark {
+    /// A remark that only people read.
+    pub fn new(text: impl Into<String>) -> Self {
+        Self::of_kind(RemarkKind::Other, text)
+    }
+
+    fn of_kind(kind: RemarkKind, text: impl Into<String>) -> Self {
+        Self { target: None, kind, text: text.into() }
+    }
+
+    /// See [`RemarkKind::NotRequested`].
+    pub fn not_requested() -> Self {
+        Self::of_kind(RemarkKind::NotRequested, format!("it {}", stored::NOT_REQUESTED))
+    }
+
+    /// See [`RemarkKind::OnlyPlugins`].
+    pub fn only_plugins() -> Self {
+        Self::of_kind(RemarkKind::OnlyPlugins, stored::ONLY_PLUGINS)
+    }
+
+    /// See [`RemarkKind::IdleWaits`].
+    pub fn idle_waits() -> Self {
+        Self::of_kind(RemarkKind::IdleWaits, idle_waits::NOT_CERTIFIABLE)
+    }
+
+    /// See [`RemarkKind::NotPassed`]. A target without a verdict has not ended.
+    pub fn not_passed(verdict: Option<Verdict>) -> Self {
+        let text = verdict.map_or("has not ended".to_owned(), |verdict| verdict.to_string());
+        Self::of_kind(RemarkKind::NotPassed, text)
+    }
+
+    /// See [`RemarkKind::Shard`].
+    pub fn shard(shard: impl fmt::Display) -> Self {
+        let hint = "`multibeam merge` makes one run of all shards";
+        Self::of_kind(RemarkKind::Shard, format!("{} {shard} (hint: {hint})", stored::SHARD))
+    }
+
+    /// See [`RemarkKind::RequiredTestsUnknown`].
+    pub fn required_tests_unknown(hint: &str) -> Self {
+        let text = format!("{} (hint: {hint})", stored::REQUIRED_TESTS_UNKNOWN);
+        Self::of_kind(RemarkKind::RequiredTestsUnknown, text)
+    }
+
+    /// Makes this a remark about the target with this name.
+    #[must_use]
+    pub fn about(self, target: &str) -> Self {
+        Self { target: Some(target.to_owned()), ..self }
+    }
+
+    /// Whether the remark is about this target alone.
+    pub fn is_about(&self, target: &TargetJson) -> bool {
+        self.target.as_ref() == Some(&target.name)
+    }
+}
+
+impl fmt::Display for Remark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.target.iter().try_for_each(|target| write!(f, "{target}: "))?;
+        f.write_str(&self.text)
+    }
+}
+
+impl From<Remark> for String {
+    fn from(remark: Remark) -> Self {
+        remark.to_string()
+    }
+}
+
+impl RunJson {
+    fn obstacles(&self, kind: RemarkKind) -> impl Iterator<Item = &Remark> {
+        self.not_certifiable.iter().filter(move |remark| remark.kind == kind)
+    }
+
+    /// Whether any target had `--skip-idle-waits`, which cuts short specs' waits and so prevents certification.
+    pub fn skips_idle_waits(&self) -> bool {
+        self.obstacles(RemarkKind::IdleWaits).next().is_some()
+    }
+
+    /// Whether this target had `--skip-idle-waits`.
+    pub fn skips_idle_waits_in(&self, target: &TargetJson) -> bool {
+        self.obstacles(RemarkKind::IdleWaits).any(|remark| remark.is_about(target))
+    }
+
+    /// Whether the run is meant for certification: neither its mode nor its settings say otherwise.
+    pub fn requests_certification(&self) -> bool {
+        let mut remarks = self.not_certifiable.iter().chain(&self.notes);
+        self.mode.as_ref().is_none_or(|mode| mode.cannot_certify.is_none())
+            && remarks.all(|remark| remark.kind != RemarkKind::NotRequested)
+    }
+
+    /// Moves [`RemarkKind::NotRequested`] to `not_certifiable` if `is_required`, where it blocks certification, or else
+    /// to `notes`, where it does not.
+    pub fn require_certification_request(&mut self, is_required: bool) {
+        let (mut from, mut to) = (&mut self.not_certifiable, &mut self.notes);
+        if is_required {
+            std::mem::swap(&mut from, &mut to);
+        }
+        for remark in from.extract_if(.., |remark| remark.kind == RemarkKind::NotRequested) {
+            if !to.contains(&remark) {
+                to.push(remark);
+            }
+        }
+    }
+
+    /// Whether certification is blocked for a reason that is not specific to a listed target, such as a missing target.
+    pub fn has_run_level_blocker(&self) -> bool {
+        self.not_certifiable.iter().any(|remark| {
+            remark.kind != RemarkKind::NotRequested
+                && !self.targets.iter().any(|target| remark.is_about(target))
+        })
+    }
+
+    /// Whether a target was configured to run only Sonobuoy-style plugins, and no suite.
+    pub fn has_only_plugins(&self, target: &TargetJson) -> bool {
+        let applies = |remark: &Remark| remark.target.is_none() || remark.is_about(target);
+        target.suite.is_none() && self.obstacles(RemarkKind::OnlyPlugins).any(applies)
+    }
+
+    /// The part of the run that matters for certification: it omits plugin-only targets, unless there are no others.
+    pub fn for_certificate(&self) -> Self {
+        let (plugin_targets, targets): (Vec<_>, Vec<_>) =
+            self.targets.iter().cloned().partition(|target| self.has_only_plugins(target));
+        let mut run = self.clone();
+        if !targets.is_empty() {
+            run.not_certifiable
+                .retain(|remark| !plugin_targets.iter().any(|target| remark.is_about(target)));
+            run.targets = targets;
+        }
+        run
+    }
+
+    /// The problems of a merge that concern none of its targets, such as a missing one. They are the remarks that are
+    /// both a note and an obstacle.
+    pub fn merge_problems(&self) -> impl Iterator<Item = &Remark> {
+        let is_incomplete = self.verdict >= Some(Verdict::Incomplete);
+        self.notes.iter().filter(move |note| is_incomplete && self.not_certifiable.contains(note))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remarks_keep_their_kind_and_target_when_stored() {
+        let remarks = [
+            Remark::not_requested(),
+            Remark::only_plugins(),
+            Remark::idle_waits(),
+            Remark::not_passed(None),
+            Remark::not_passed(Some(Verdict::Failed)),
+            Remark::not_passed(Some(Verdict::Incomplete)),
+            Remark::not_passed(Some(Verdict::Environment)),
+            Remark::shard("2/4"),
+            Remark::required_tests_unknown("pass a list"),
+            Remark::new("expected 3 targets, found 2: a and b"),
+        ];
+        let names = ["a", "a: b"];
+        let mut run = RunJson::new("r".to_owned(), Default::default());
+        for name in names {
+            run.targets.push(TargetJson { name: name.to_owned(), ..TargetJson::default() });
+            run.not_certifiable.extend(remarks.clone().map(|remark| remark.about(name)));
+        }
+        run.notes.extend(remarks);
+        let json = serde_json::to_value(&run).unwrap();
+        assert_eq!(json["notCertifiable"][14], "a: b: failed");
+        assert_eq!(json["notes"][0], "it does not ask for a certified run");
+        assert_eq!(serde_json::from_value::<RunJson>(json).unwrap(), run);
+    }
+}
