@@ -1,9 +1,8 @@
 //! The exit statuses ([`Exit`]) and errors ([`CliError`]) of commands.
 
 use std::error::Error;
-use std::fmt;
-use std::io;
 use std::process::ExitCode;
+use std::{fmt, io};
 
 use axum::response::{IntoResponse, Response};
 use multibeam_conformance::input::InputError;
@@ -14,11 +13,10 @@ use multibeam_reader::ReadError;
 use multibeam_run_format::ExportError;
 use multibeam_runs::fetch::FetchError;
 use multibeam_support::error::ErrorKind;
+use multibeam_text::format_error_chain;
 use tonic::Status;
 
 use crate::terminal::{OutputError, diagnostic_styles, print_stderr, sanitize_lines};
-
-pub(crate) use multibeam_support::error::format_error_chain;
 
 /// An exit status of `multibeam`. `multibeam --help` lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::net::Ipv6Addr;
 use std::sync::LazyLock;
 
-pub use multibeam_text::{truncate_to_bytes, without_colours};
+use multibeam_text::{truncate_to_bytes, without_colours};
 use regex::{Captures, Regex};
 
 /// How many bytes of a message are compared. What follows is usually a dump of objects.

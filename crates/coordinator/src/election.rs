@@ -25,8 +25,7 @@ use tonic::Status;
 
 use crate::hub::{HubTask, StopSignals};
 use crate::ledger::Ledger;
-use crate::messages::ActiveHub;
-use crate::messages::HubMessage;
+use crate::messages::{ActiveHub, HubMessage};
 use crate::metrics::CoordinatorMetrics;
 use crate::stranded::StrandedWorkers;
 use crate::takeover::{self, RunSync};

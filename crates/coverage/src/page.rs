@@ -6,12 +6,11 @@ mod releases;
 
 use std::cmp::Reverse;
 
-use multibeam_html::{
-    Column, Figure, Markup, Page, badge, escape_unprintable, filter_input, html, key_figures, table,
-};
+use multibeam_html::{Column, Figure, Markup, Page, badge, filter_input, html, key_figures, table};
 
 use crate::answers::{Counts, OperationCoverage, Progress, Summary};
 use map::{render_map, state_and_legend};
+use multibeam_text::escape_unprintable;
 use releases::render_release_progress;
 
 /// Renders the report. Operations of custom resources are left out. Within each level and category, the best-covered

@@ -3,7 +3,7 @@
 //! A [`Format`] is such a table with the `apiVersion` and `kind` of its files. [`parse()`] reads a file in one pass. It
 //! returns the value that the caller builds, or [`Diagnostics`] with every error, its line and column, and a hint.
 //! [`schema()`] generates the JSON schema from the same table. The crate that owns a format interprets its values:
-//! `runfile` for run files, `bundle` for product files.
+//! `runfile` for run files, `submission` for product files.
 //!
 //! This crate does not open files, read the environment, or start processes.
 

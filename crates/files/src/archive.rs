@@ -45,10 +45,12 @@ pub fn walk_tar(
     walk(Archive::new(HeaderLimitedReader { input, limit }).entries()?, limit, visit)
 }
 
-/// Normalizes an entry's path to `/` separators without `.` components; `None` if it escapes the archive.
+/// An entry's path without empty and `.` components; `None` if it leads out of the archive, here or on Windows, where a
+/// backslash is a separator.
 pub fn safe_entry_path(name: &str) -> Option<String> {
-    let parts = Vec::from_iter(name.split(['/', '\\']).filter(|part| !matches!(*part, "" | ".")));
-    (!name.starts_with(['/', '\\']) && !parts.contains(&"..")).then(|| parts.join("/"))
+    let escapes = name.starts_with('/') || name.split(['/', '\\']).any(|part| part == "..");
+    let parts = name.split('/').filter(|part| !matches!(*part, "" | "."));
+    (!escapes).then(|| Vec::from_iter(parts).join("/"))
 }
 
 /// Like [`walk_tar`], but seeks past the content that `visit` does not read.

@@ -19,5 +19,5 @@ pub use gzip::{Gzip, skip_padding};
 pub use output_dir::{OutputDir, OutputError};
 pub use private::create_private_dir;
 pub use read::{ByteCountingReader, read_at_most, read_head};
-pub use walk::{files_below, walk};
+pub use walk::{WalkError, files_below, walk};
 pub use write::{AtomicFile, PendingFile};

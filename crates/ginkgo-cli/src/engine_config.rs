@@ -7,6 +7,7 @@ use std::time::Duration;
 use multibeam_ginkgo::argv::given::{
     last_flag_value, parse_go_duration, take_flag_values, take_switch,
 };
+use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::render::{ConsoleSettings, Palette};
 use multibeam_kubernetes::{Cluster, ClusterAccess, Timeouts};
 use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
@@ -15,7 +16,6 @@ use multibeam_runner::shards::Sharding;
 use multibeam_runner::suites::arguments::SuiteArguments;
 use multibeam_runs::report_dir::ReportDir;
 use multibeam_support::error::Error;
-use multibeam_worker::discover::KUBERNETES_SUITE;
 
 use crate::binary::binary_contains_string;
 use crate::context::palette_from_args;

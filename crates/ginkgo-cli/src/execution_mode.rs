@@ -1,8 +1,8 @@
 //! Chooses whether `multibeam ginkgo` runs a suite directly or with Multibeam's engine.
 
 use multibeam_ginkgo::argv::given::last_flag_value;
+use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_support::error::Error;
-use multibeam_worker::discover::KUBERNETES_SUITE;
 
 use crate::binary::binary_contains_string;
 use crate::engine_config::is_shard;

@@ -5,11 +5,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use multibeam_compare::gaps::pack_names;
-use multibeam_compare::message::{mask_variable_parts, truncate_to_bytes, without_colours};
+use multibeam_compare::message::mask_variable_parts;
 use multibeam_reader::outcomes::{Outcome as ReaderOutcome, Target};
 use multibeam_reader::recorded::TargetRunMetadata;
 use multibeam_reader::roster::{Filters, NoResultCause, SpecRoster};
 use multibeam_reader::trend::TrendThresholds;
+use multibeam_text::{truncate_to_bytes, without_colours};
 use serde::{Deserialize, Serialize};
 
 /// Longer failure messages are truncated. The result files have the full text.

@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::sync::LazyLock;
 
-use multibeam_compare::message::without_colours;
 use multibeam_ginkgo::report::{GoTime, SpecEventType, SpecReport};
 use multibeam_ginkgo::spec::SpecState;
+use multibeam_text::without_colours;
 use regex::Regex;
 
 /// How many bytes of a log are kept before and after the failure.

@@ -16,7 +16,7 @@ mod triage;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_html::{Markup, Page, State, badge, escape_unprintable, html, short_duration};
+use multibeam_html::{Markup, Page, State, badge, html, short_duration};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
@@ -24,8 +24,7 @@ use multibeam_run_format::Conclusion;
 use multibeam_run_format::plugins::PluginJson;
 use multibeam_run_format::summary::{RunState, Summary, resumed_suffix};
 use multibeam_run_format::triage::Triage;
-use multibeam_text::shorten;
-use multibeam_text::to_sentence;
+use multibeam_text::{escape_unprintable, shorten, to_sentence};
 
 use crate::causes::{Cause, FailureCategory, group_failures_by_cause};
 use crate::clusters::ClusterBreakdown;

@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use multibeam_compare::message::{mask_variable_parts, without_colours};
+use multibeam_compare::message::mask_variable_parts;
 use multibeam_evidence::message::condense_object_dumps;
 use multibeam_ginkgo::render::{MemorySource, ReportSource as _};
 use multibeam_ginkgo::report::amend::further_failure_offsets;
@@ -13,6 +13,7 @@ use multibeam_ginkgo::spec::SpecState;
 use multibeam_reader::formats::ginkgo::{add, finish_target, spec_name};
 use multibeam_reader::outcomes::Target;
 use multibeam_reader::roster::SpecRoster;
+use multibeam_text::without_colours;
 use serde_json::value::RawValue;
 
 use crate::clusters::FurtherFailure;

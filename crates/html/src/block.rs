@@ -1,9 +1,7 @@
 //! HTML blocks for messages, code, and logs.
 
 use maud::{Markup, html};
-use multibeam_text::{count, format_byte_size};
-
-use crate::text::escape_unprintable;
+use multibeam_text::{count, escape_unprintable, format_byte_size};
 
 /// A preformatted block with the full text, such as a failure message.
 pub fn code_block(caption: &str, text: &str) -> Markup {

@@ -1,9 +1,9 @@
 //! HTML cards, each of which shows one item of a list with its details.
 
 use maud::{Markup, html};
+use multibeam_text::escape_unprintable;
 
 use crate::state::State;
-use crate::text::escape_unprintable;
 
 /// A card for one list item, such as a group of failures. Its anchor is `#id`.
 pub fn card(id: &str, state: State, heading: &str, content: &Markup) -> Markup {

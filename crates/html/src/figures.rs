@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 
 use maud::{Markup, html};
+use multibeam_text::escape_unprintable;
 
 use crate::state::{State, badge};
-use crate::text::escape_unprintable;
 
 /// One of the numbers at the top of a page.
 #[derive(Clone, Debug, PartialEq, Eq)]

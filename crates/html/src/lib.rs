@@ -37,5 +37,5 @@ pub use maud::{Markup, PreEscaped, Render, html};
 pub use page::{Page, with_menu};
 pub use state::{State, badge, verdict_banner};
 pub use table::{Column, state_cell, table};
-pub use text::{escape_unprintable, precise_duration, short_duration};
+pub use text::{precise_duration, short_duration};
 pub use timeline::{Bar, BarKind, IncidentMark, Lane, Row, Timeline};

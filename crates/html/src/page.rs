@@ -3,9 +3,9 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use multibeam_text::escape_unprintable;
 use sha2::{Digest as _, Sha256};
 
-use crate::text::escape_unprintable;
 use crate::{filter, palette, timeline};
 
 const STYLE: &str = concat!(

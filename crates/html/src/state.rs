@@ -1,8 +1,7 @@
 //! Outcomes and their badges. Colour is never the only cue: each state also has a symbol and a label.
 
 use maud::{Markup, Render, html};
-
-use crate::text::escape_unprintable;
+use multibeam_text::escape_unprintable;
 
 /// The outcome of a spec, target, or run. In markup, `(State::Failed)` renders a labelled badge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,9 +1,9 @@
 //! HTML tables. A table that is larger than the window gets its own scroll bars.
 
 use maud::{Markup, html};
+use multibeam_text::escape_unprintable;
 
 use crate::state::State;
-use crate::text::escape_unprintable;
 
 /// The heading of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

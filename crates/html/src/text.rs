@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-pub use multibeam_text::escape_unprintable;
-use multibeam_text::shorten;
+use multibeam_text::{escape_unprintable, shorten};
 
 /// The text on one line, shortened to `max_chars`.
 pub(crate) fn single_line(text: &str, max_chars: usize) -> String {

@@ -13,9 +13,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use maud::{Markup, PreEscaped, Render, html};
+use multibeam_text::escape_unprintable;
 
 use crate::state::State;
-use crate::text::{escape_unprintable, short_duration, single_line};
+use crate::text::{short_duration, single_line};
 
 /// The script of timelines.
 pub(crate) const SCRIPT: &str = include_str!("script/timeline.js");

@@ -37,7 +37,6 @@ pub use mirror::{
 };
 pub use names::{apply_repo_list, default_repo_list, must_not_be_mirrored, repo_list_for_mirror};
 pub use registry::RegistryAccess;
-pub use release::upstream_release;
 pub use source::SuiteSource;
 
 pub use mirror::mirror_release;

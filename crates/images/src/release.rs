@@ -2,8 +2,9 @@
 
 use std::cmp::Reverse;
 
+use multibeam_text::release::upstream_release;
+
 pub(crate) use multibeam_text::release::Tag as Release;
-pub use multibeam_text::release::upstream_release;
 
 /// The release that the tag of an image stands for. Vendors add suffixes, as in `v1.36.2-acme.1` and `v1.36.2_acme.1`.
 pub(crate) fn release_from_tag(tag: &str) -> Option<Release> {

@@ -59,7 +59,7 @@ pub fn visit_archive_files(
             );
             return Err(InputError::Limit { path: path(), what: description });
         }
-        let Some(name) = safe_entry_path(entry.name()) else {
+        let Some(name) = safe_entry_path(&entry.name().replace('\\', "/")) else {
             let entry = shorten(entry.name(), 120).into_owned();
             return Err(InputError::Entry { path: path(), entry, fault: EntryFault::Path });
         };

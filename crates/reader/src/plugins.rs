@@ -6,7 +6,7 @@ use std::collections::btree_map::Entry;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use multibeam_files::walk;
+use multibeam_files::{WalkError, walk};
 use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_run_format::layout::is_single_path_component;
@@ -87,7 +87,9 @@ pub fn result_files(
 ) -> Result<Vec<PathBuf>, ReadError> {
     let (mut files, directory) = (Vec::new(), plugin.join(PLUGIN_RESULTS_DIR).join(node));
     for entry in walk(&directory) {
-        let entry = entry.map_err(|error| ReadError::io(&directory)(error.into()))?;
+        let entry = entry
+            .map_err(WalkError::from)
+            .map_err(|error| ReadError::io(&error.path)(error.source))?;
         if entry.file_type().is_file() && record.is_result_file(&file_name_lossy(entry.path())) {
             files.push(entry.into_path());
         }

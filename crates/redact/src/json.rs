@@ -62,7 +62,7 @@ pub(crate) fn visit_tokens(json: &[u8], mut visit: impl FnMut(Token<'_>)) {
 }
 
 /// The end offset of the string, number, or literal at `start`.
-fn end_of_token(json: &[u8], start: usize) -> usize {
+pub(crate) fn end_of_token(json: &[u8], start: usize) -> usize {
     let mut offset = start + 1;
     if json[start] != b'"' {
         return offset

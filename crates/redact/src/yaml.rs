@@ -3,10 +3,11 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use granit_parser::{Event, Parser, ScalarStyle};
 use multibeam_model::secrets::RedactionContext;
+use saphyr_parser::{Event, Parser, ScalarStyle};
 
 use crate::document::{Document, Scalar, classify_value};
+use crate::json::end_of_token;
 use crate::{RedactionError, SecretCleaner};
 
 /// A mapping or a list that is being read.
@@ -36,6 +37,14 @@ impl SecretCleaner<'_> {
 /// Walks the YAML document, and redacts each scalar and comment.
 fn visit(document: &mut Document<'_>, yaml: &str) {
     let (mut path, mut last_end) = (Vec::<Level>::new(), 0);
+    // The parser reports character offsets. Scalars arrive in source order, so convert to bytes incrementally.
+    let (mut chars, mut bytes) = (0, 0);
+    let mut byte_offset = |char_index: usize| {
+        let more = yaml[bytes..].chars().take(char_index.saturating_sub(chars));
+        bytes += more.map(char::len_utf8).sum::<usize>();
+        chars = chars.max(char_index);
+        bytes
+    };
     for (event, span) in Parser::new_from_str(yaml).map_while(Result::ok) {
         let mut is_key = false;
         if let Event::Scalar(..)
@@ -56,7 +65,16 @@ fn visit(document: &mut Document<'_>, yaml: &str) {
             // A null value may have no span in the source.
             Event::Scalar(text, ScalarStyle::Plain, ..) if matches!(&*text, "" | "~") => {}
             Event::Scalar(text, style, ..) => {
-                let Range { start, end } = span.byte_range().expect("the input is a string");
+                let start = byte_offset(span.start.index());
+                // Find the closing quote here, because the parser's span for a quoted scalar includes its trailing
+                // comment.
+                let end = match style {
+                    ScalarStyle::DoubleQuoted if start < yaml.len() => {
+                        end_of_token(yaml.as_bytes(), start)
+                    }
+                    ScalarStyle::SingleQuoted => end_of_single_quoted(yaml.as_bytes(), start),
+                    _ => byte_offset(span.end.index()),
+                };
                 redact_comments(document, last_end.min(start)..start);
                 last_end = end;
                 match style {
@@ -80,6 +98,18 @@ fn visit(document: &mut Document<'_>, yaml: &str) {
         }
     }
     redact_comments(document, last_end..yaml.len());
+}
+
+fn end_of_single_quoted(yaml: &[u8], start: usize) -> usize {
+    let mut at = start + 1;
+    while let Some(next) = yaml.get(at..).and_then(|rest| memchr::memchr(b'\'', rest)) {
+        at += next + 1;
+        if yaml.get(at) != Some(&b'\'') {
+            return at;
+        }
+        at += 1;
+    }
+    yaml.len()
 }
 
 /// Cleans the comments between two scalars.

@@ -6,11 +6,6 @@ use std::time::Duration;
 
 use multibeam_text::causes;
 use tonic::{Code, Status};
-use tower::retry::backoff::{Backoff as _, ExponentialBackoffMaker, MakeBackoff as _};
-use tower::util::rng::HasherRng;
-
-/// After this many failures, every backoff has reached its longest wait.
-const MAX_DOUBLINGS: u32 = 20;
 
 /// Delays that grow exponentially from `min` to `max`, plus random jitter.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -30,20 +25,17 @@ impl Backoff {
     pub(crate) const REPLICAS: Self = Self { max: Duration::from_secs(2), ..Self::SERVICE };
 
     /// Creates a backoff whose waits start at `min` and double each time up to `max`. Each wait is randomly lengthened
-    /// by a fraction of at most `jitter`, so 0.5 adds up to 50%, but never beyond `max`.
+    /// by a fraction of at most `jitter`, so 0.5 adds up to 50%.
     pub const fn new(min: Duration, max: Duration, jitter: f64) -> Self {
         Self { min, max, jitter }
     }
 
-    /// The wait after failure number `failures` (from 0).
+    /// The wait after failure number `failures` (from 0). tower's backoff has no jitter at its longest wait, where the
+    /// clients of a long outage need it.
     pub fn delay(&self, failures: u32) -> Duration {
-        let maker =
-            ExponentialBackoffMaker::new(self.min, self.max, self.jitter, HasherRng::default());
-        let mut waits = maker.expect("backoffs are constants with valid bounds").make_backoff();
-        for _ in 0..failures.min(MAX_DOUBLINGS) {
-            drop(waits.next_backoff());
-        }
-        waits.next_backoff().deadline() - tokio::time::Instant::now()
+        let base = self.min.saturating_mul(2_u32.saturating_pow(failures)).min(self.max);
+        let random = crate::random::bits() as f64 / u64::MAX as f64;
+        base + base.mul_f64(self.jitter * random)
     }
 }
 
@@ -155,16 +147,16 @@ mod tests {
 
     const SEC: Duration = Duration::from_secs(1);
 
-    #[tokio::test(start_paused = true)]
-    async fn waits_double_up_to_the_longest_and_jitter_only_lengthens() {
+    #[test]
+    fn waits_double_up_to_the_longest_and_jitter_only_lengthens() {
         let waits =
             |jitter| [0, 1, 2, 3, u32::MAX].map(|n| Backoff::new(SEC, 6 * SEC, jitter).delay(n));
         let plain = waits(0.0);
         assert_eq!(plain, [1, 2, 4, 6, 6].map(Duration::from_secs));
         for (wait, plain) in waits(0.5).into_iter().zip(plain) {
-            assert!((plain..=plain.mul_f64(1.5).min(6 * SEC)).contains(&wait), "{wait:?}");
+            assert!((plain..=plain.mul_f64(1.5)).contains(&wait), "{wait:?}");
         }
-        assert!((0..20).any(|_| waits(0.5) != plain));
+        assert!((0..20).any(|_| waits(0.5)[4] > plain[4]));
     }
 
     #[test]

@@ -7,6 +7,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use multibeam_text::percent_encode;
 use rustls::pki_types::CertificateDer;
 
 /// The role of a service or person.
@@ -109,7 +110,7 @@ impl Identity {
     /// The subject alternative name for this holder.
     pub(crate) fn to_uri(&self) -> String {
         let (role, kind) = (self.role, self.role.kind());
-        format!("{SCHEME}role/{role}/{kind}/{}", percent_encode_name(&self.name))
+        format!("{SCHEME}role/{role}/{kind}/{}", percent_encode(&self.name))
     }
 
     /// Parses the output of [`Identity::to_uri`].
@@ -148,11 +149,6 @@ impl fmt::Display for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.role, self.name)
     }
-}
-
-/// Percent-encodes all but RFC 3986's unreserved characters.
-pub(crate) fn percent_encode_name(text: &str) -> String {
-    multibeam_text::percent_encode(text)
 }
 
 fn percent_decode(text: &str) -> Option<String> {

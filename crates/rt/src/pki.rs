@@ -6,12 +6,13 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use multibeam_text::percent_encode;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType, date_time_ymd,
 };
 
-use crate::identity::{Identity, percent_encode_name};
+use crate::identity::Identity;
 use crate::tls::{Credentials, PemFiles, TlsError};
 
 /// The file name of the CA certificate.
@@ -107,7 +108,7 @@ pub fn issue(
 
 /// The paths of the files that [`issue`] uses for an identity.
 pub fn pem_files_for(dir: &Path, identity: &Identity) -> PemFiles {
-    let stem = format!("{}-{}", identity.role, percent_encode_name(&identity.name));
+    let stem = format!("{}-{}", identity.role, percent_encode(&identity.name));
     PemFiles {
         authority: dir.join(AUTHORITY_CERTIFICATE),
         certificate: dir.join(format!("{stem}.pem")),

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use multibeam_model::idle_waits;
-use multibeam_model::outcome::NotRunCause;
-use multibeam_model::outcome::Verdict;
+use multibeam_model::outcome::{NotRunCause, Verdict};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::problem::{Problem, ProblemKind};

@@ -15,11 +15,9 @@ use multibeam_conformance::{
 use multibeam_model::tested_clusters::SEVERAL_BUILDS_REASON;
 use multibeam_model::{SpecState, outcome};
 use multibeam_reader::RunResults;
-use multibeam_run_format::Remark;
-use multibeam_run_format::RemarkKind;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, REQUIRED_TESTS};
 use multibeam_run_format::run_json::SpecsJson;
-use multibeam_run_format::{RunJson, TargetJson};
+use multibeam_run_format::{Remark, RemarkKind, RunJson, TargetJson};
 use multibeam_shards::Shard;
 use multibeam_support::cache;
 use multibeam_support::clock::today;

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use multibeam_files::walk;
+use multibeam_files::{WalkError, walk};
 use multibeam_reader::checksums::{
     CHECKSUMS_FILE, COMMAND_JOB_FILE, Checksums, ERROR_MARKER_FILE, is_essential_file, sha256,
 };
@@ -64,7 +64,7 @@ pub(crate) fn add_missing_checksums(
     for root in roots.filter(|root| root.symlink_metadata().is_ok()) {
         let entries = walk(&root).min_depth(0).follow_root_links(false).into_iter();
         for entry in entries.filter_entry(|entry| entry.depth() == 0 || !entry.is_hidden()) {
-            let entry = entry?;
+            let entry = entry.map_err(WalkError::from)?;
             let name = entry.path().strip_prefix(run_dir).ok().and_then(Path::to_str);
             if let Some(name) = name.filter(|name| entry.file_type().is_file() && is_portable(name))
                 && !checksums.files.contains_key(name)

@@ -7,6 +7,7 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use multibeam_reader::RunResults;
 use multibeam_reader::limits::MAX_BUILD_FILE_BYTES;
 use multibeam_run_format::build::ProwBuild;
 use multibeam_run_format::export::{ExportMetadata, testgrid};
@@ -16,8 +17,6 @@ use multibeam_support::files::{
     read_limited, resolve_regular_file, write_creating_dirs, write_error, write_new,
 };
 use multibeam_support::notice::Notices;
-
-use crate::read::RunResults;
 
 pub use sonobuoy::sonobuoy_archive;
 

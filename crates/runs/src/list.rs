@@ -13,34 +13,11 @@ use multibeam_run_format::summary::{RunState, Summary};
 use multibeam_support::error::Error;
 use multibeam_support::location::Location;
 use multibeam_support::notice::Notices;
+use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 
 use crate::grpc::connect;
 use crate::summarize::summarize_directory;
-
-/// One run in the `--json` output of the run list.
-#[derive(Debug, Serialize)]
-pub struct RunListRow {
-    /// The id of the run.
-    pub run: String,
-    /// The name of the run.
-    pub name: String,
-    /// `queued`, `running`, `cancelling`, `ended`, `left` (unfinished, with no process working on it), or `unknown`.
-    pub state: &'static str,
-    /// How the run ended.
-    #[serde(serialize_with = "serialize_verdict")]
-    pub verdict: Option<Verdict>,
-    /// The run that this one is queued behind.
-    #[serde(rename = "waitsFor")]
-    pub waits_for: Option<String>,
-}
-
-fn serialize_verdict<S: Serializer>(
-    verdict: &Option<Verdict>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    verdict.map(|verdict| verdict.to_string()).serialize(serializer)
-}
 
 /// A run in the list.
 #[derive(Debug)]
@@ -51,11 +28,16 @@ pub struct RunListEntry {
     pub queued_behind: Option<String>,
 }
 
-impl From<RunListEntry> for RunListRow {
-    fn from(RunListEntry { summary, queued_behind }: RunListEntry) -> Self {
-        let (state, verdict) = (summary.state_for_runs_json(), summary.verdict);
-        let (run, name) = (summary.status.run.clone(), summary.status.name.clone());
-        Self { run, name, state, verdict, waits_for: queued_behind }
+/// A row of `multibeam runs --json`.
+impl Serialize for RunListEntry {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut row = serializer.serialize_map(None)?;
+        row.serialize_entry("run", &self.summary.status.run)?;
+        row.serialize_entry("name", &self.summary.status.name)?;
+        row.serialize_entry("state", self.summary.state_for_runs_json())?;
+        row.serialize_entry("verdict", &self.summary.verdict.map(|verdict| verdict.to_string()))?;
+        row.serialize_entry("waitsFor", &self.queued_behind)?;
+        row.end()
     }
 }
 
@@ -115,10 +97,10 @@ mod tests {
         let directory = RunDirectory::new(results.path(), "20260101-000000-aaaa");
         std::fs::create_dir_all(directory.ledger()).unwrap();
         std::fs::write(directory.name_file_path(), "nightly / cilium").unwrap();
-        let row = RunListRow::from(local_entry(&directory));
-        assert_eq!((row.name.as_str(), row.state, row.verdict), ("nightly / cilium", "left", None));
+        let row = serde_json::json!({"run": "20260101-000000-aaaa", "name": "nightly / cilium", "state": "left", "verdict": null, "waitsFor": null});
+        assert_eq!(serde_json::json!(local_entry(&directory)), row);
         // The file may be missing.
         std::fs::remove_file(directory.name_file_path()).unwrap();
-        assert_eq!(RunListRow::from(local_entry(&directory)).name, "");
+        assert_eq!(local_entry(&directory).summary.status.name, "");
     }
 }

@@ -8,11 +8,10 @@ use std::path::Path;
 
 use multibeam_ginkgo::report::FailedProcess;
 use multibeam_model::outcome::Verdict;
-use multibeam_run_format::Remark;
 use multibeam_run_format::layout::E2E_LOG;
 use multibeam_run_format::problem::Problem;
 use multibeam_run_format::run_json::FailedProcessJson;
-use multibeam_run_format::{RunJson, TargetJson};
+use multibeam_run_format::{Remark, RunJson, TargetJson};
 
 use crate::report_file::{ReportFile, write_matrix_junit, write_reports};
 use crate::triage::triage_file;

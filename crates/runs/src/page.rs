@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_files::OutputDir;
 use multibeam_html_report::page::render_standalone;
+use multibeam_reader::RunResults;
 use multibeam_reader::own::is_from_other_tool;
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::layout::HTML_REPORT;
@@ -21,7 +22,6 @@ use multibeam_support::notice::Notices;
 use crate::certification::certification_answers;
 use crate::checksums::{add_missing_checksums, has_final_checksums};
 use crate::paste::RunAt;
-use crate::read::RunResults;
 use crate::run_json::add_failure_causes;
 
 pub use html_report::{HtmlReport, KnownCause};

@@ -1,8 +1,7 @@
 //! Reads and writes `plugin.json`, which records the state and verdict of a plugin.
 
 use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_run_format::RunJson;

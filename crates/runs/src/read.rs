@@ -3,13 +3,11 @@
 use std::path::Path;
 
 use multibeam_reader::own::is_from_other_tool;
-use multibeam_reader::{Run, TargetRunStatus, Warning};
+use multibeam_reader::{Run, RunResults, TargetRunStatus, Warning};
 use multibeam_support::clock::now;
-use multibeam_support::error::{Error, format_error_chain};
+use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
-
-pub use multibeam_reader::RunResults;
-pub use multibeam_reader::checksums::Checksums;
+use multibeam_text::format_error_chain;
 
 /// Warnings beyond this number are only counted.
 const MAX_WARNINGS: usize = 20;

@@ -1,9 +1,8 @@
 //! Implements `--report-dir` and `--report-prefix` as Kubernetes' e2e suite does. After a run, the JUnit file and all
 //! other files that the suite processes wrote are copied to the directory that the user chose.
 
-use std::fs;
-use std::io;
 use std::path::PathBuf;
+use std::{fs, io};
 
 use multibeam_coordinator::files::folder::SUITE_FILES_DIRECTORY;
 use multibeam_files::files_below;

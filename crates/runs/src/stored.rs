@@ -10,7 +10,7 @@ use std::time::Duration;
 use multibeam_aggregator::LedgerHandle;
 use multibeam_aggregator::render::read_tested_clusters;
 use multibeam_aggregator::services::results_server;
-use multibeam_files::walk;
+use multibeam_files::{WalkError, walk};
 use multibeam_model::RunId;
 use multibeam_model::record::RunRecord;
 use multibeam_model::tested_clusters::TestedClusters;
@@ -226,7 +226,7 @@ fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     // Copy files before subdirectories. A ledger has a top-level file that records its last write, and keeps its data
     // in subdirectories. If the ledger is in use, this order ensures that the copied data includes that write.
     for entry in walk(from).sort_by_key(|entry| entry.file_type().is_dir()) {
-        let entry = entry?;
+        let entry = entry.map_err(WalkError::from)?;
         let (kind, to) = (entry.file_type(), to.join(entry.relative_path()));
         if kind.is_dir() {
             fs::create_dir_all(&to)?;

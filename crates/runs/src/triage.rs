@@ -10,7 +10,6 @@ pub mod triage_file;
 
 use std::time::Duration;
 
-pub use multibeam_runfile::bounds::MAX_ISOLATED_RETRY_SPECS;
 pub use triage_file::read_triage;
 
 /// The default limit on how many failed specs `--confirm-failures` retries.

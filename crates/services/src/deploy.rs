@@ -9,7 +9,7 @@
 //! | `manifests` | fills in the manifests of `deploy/kubernetes` |
 //! | `site` | writes the directory |
 //!
-//! `--endpoint DIRECTORY` connects to these services; that is in `multibeam-runner`.
+//! `--endpoint DIRECTORY` connects to these services; that is in `multibeam-runs`.
 
 mod certificates;
 mod credentials;

@@ -25,4 +25,4 @@ pub use record::{
     DivisionRecord, FORMAT, MERGED_JSON, MergeRecord, RecordError, SHARD_JSON, ShardRecord,
     TargetRecord,
 };
-pub use shard::{MAX_SHARDS, SHARD_LABEL, Shard, ShardError};
+pub use shard::{MAX_SHARDS, Shard, ShardError};

@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
+use multibeam_run_format::context::SHARD_LABEL;
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of shards, which equals the job limit of a GitHub Actions matrix.
 pub const MAX_SHARDS: u32 = 256;
-
-/// The label that the targets of a shard have, so that its results are never taken for those of a whole run.
-pub const SHARD_LABEL: &str = multibeam_run_format::context::SHARD_LABEL;
 
 /// A part of a run, written `2/4`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

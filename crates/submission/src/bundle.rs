@@ -5,11 +5,11 @@ use std::path::Path;
 
 use multibeam_conformance::catalog::KnownCatalogs;
 use multibeam_conformance::{MinorRelease, Request};
+use multibeam_reader::RunResults;
 use multibeam_reader::own::{NoResultsReason, no_results_reason, runs_in};
 use multibeam_run_format::RunJson;
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_runs::certification::required_test_lists;
-use multibeam_runs::read::RunResults;
 use multibeam_support::clock::today;
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_support::notice::Notices;

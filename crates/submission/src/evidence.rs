@@ -8,11 +8,12 @@ use multibeam_conformance::catalog::KnownCatalogs;
 use multibeam_conformance::{
     Evidence, LinkResponses, Request, VerificationReport, urls_to_check, verify_with,
 };
+use multibeam_reader::RunResults;
+use multibeam_reader::checksums::Checksums;
 use multibeam_run_format::layout::RUN_JSON;
 use multibeam_run_format::plugins::PLUGIN_JSON;
 use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_runs::certification::{CertificationObstacle, verify_certifiability};
-use multibeam_runs::read::{Checksums, RunResults};
 use multibeam_support::blocking::block_on;
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_support::notice::Notices;

@@ -12,14 +12,15 @@ use multibeam_conformance::catalog::{Catalog, CatalogError, CatalogOrigin, Known
 use multibeam_conformance::limits::MAX_SMALL_FILE_BYTES;
 use multibeam_conformance::{Evidence, MinorRelease, Release, Request, release_needing_list};
 use multibeam_files::read_head;
-use multibeam_images::{ImageError, upstream_release};
+use multibeam_images::ImageError;
 use multibeam_runner::suites::images;
 use multibeam_runner::suites::images::{fetch_suite, suite_source};
 use multibeam_runs::certification::required_test_lists;
 use multibeam_support::blocking::block_on;
-use multibeam_support::error::{Error, ErrorKind, OrFail as _, format_error_chain};
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_support::notice::Notices;
-use multibeam_text::sanitize_line;
+use multibeam_text::release::upstream_release;
+use multibeam_text::{format_error_chain, sanitize_line};
 use tokio::io::AsyncReadExt as _;
 
 /// How long a suite may take to print its list. Usually that takes a second.

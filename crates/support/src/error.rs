@@ -12,8 +12,7 @@ use multibeam_reader::ReadError;
 use multibeam_rt::backoff::root_cause_message;
 use multibeam_run_format::ExportError;
 use multibeam_runfile::{Diagnostics, Severity, Styles};
-pub use multibeam_text::format_error_chain;
-use multibeam_text::sanitize_line;
+use multibeam_text::{format_error_chain, sanitize_line};
 use tonic::{Code, Status};
 
 /// An error for the user. It is displayed as one line with its causes, and [`Error::hints`] say what to do.

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use multibeam_conformance::input::visit_archive_files;
 use multibeam_files::{AtomicFile, read_at_most, read_head};
 use multibeam_run_format::ExportError;
-use multibeam_text::decode;
+use multibeam_text::{decode, format_error_chain};
 
-use crate::error::{Error, ErrorKind, format_error_chain};
+use crate::error::{Error, ErrorKind};
 
 /// The size limit in bytes for a hand-written file, such as a list of images.
 pub const MAX_TEXT: usize = 4 << 20;

@@ -8,6 +8,7 @@ use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FetchRequest, FollowRequest, FollowResponse};
+use multibeam_reader::RunResults;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::layout::{
@@ -22,7 +23,6 @@ use multibeam_runs::grpc::served::RunClient;
 use multibeam_runs::list::{RunListEntry, list_remote_run_summaries, list_run_summaries};
 use multibeam_runs::log::{SpecLogFilter, rebuild_log_from_files};
 use multibeam_runs::paste::RunAt;
-use multibeam_runs::read::RunResults;
 use multibeam_runs::status::fetch_current_status;
 use multibeam_runs::stored::OfflineLedger;
 use multibeam_runs::summarize::summarize_directory;

@@ -24,19 +24,17 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
-use futures::future::OptionFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use multibeam_ginkgo::argv::SuiteOptions;
-pub use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::catalog::{Catalog, CatalogInputs};
 use multibeam_ginkgo::dryrun::DryRun;
 use multibeam_ginkgo::own_settings::describe_suite_overrides;
 use multibeam_ginkgo::probe::ProbeOutcome;
 use multibeam_ginkgo::serial::AdjacentSpecPairs;
 use multibeam_ginkgo::version::Version;
-use multibeam_model::secrets::INHERITED_SECRETS;
-use multibeam_model::secrets::RedactionContext;
-use multibeam_model::secrets::{InheritedSecrets, Redactor, redact_arguments};
+use multibeam_model::secrets::{
+    INHERITED_SECRETS, InheritedSecrets, RedactionContext, Redactor, redact_arguments,
+};
 
 pub(crate) use self::binary::BinaryTraits;
 pub(crate) use self::binary::check_executable;

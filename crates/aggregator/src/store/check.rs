@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use multibeam_files::walk;
+use multibeam_files::{WalkError, walk};
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{LogEntry, NodeId};
 
@@ -206,7 +206,8 @@ fn copy_all(from: &Path, to: &Path) -> Result<(), StoreError> {
         return Ok(());
     }
     for entry in walk(from).min_depth(0).follow_links(true) {
-        let entry = entry.map_err(|e| io_error("read", from, e.into()))?;
+        let entry =
+            entry.map_err(WalkError::from).map_err(|e| io_error("read", &e.path, e.source))?;
         let to = if entry.depth() == 0 { to.to_owned() } else { to.join(entry.relative_path()) };
         if entry.file_type().is_dir() {
             fs::create_dir_all(&to).map_err(|e| io_error("create", &to, e))?;

@@ -1,13 +1,11 @@
 //! Tests the gRPC services for the ledger and for result files.
 
 use crate::common::*;
-use multibeam_model::LossCause;
-use multibeam_model::NotRunCause;
 use multibeam_model::command::{Change, Command, Decision, Refusal, Reply};
 use multibeam_model::link::SessionFact;
 use multibeam_model::outcome::{ProcessEnd, Verdict};
 use multibeam_model::record::{AttemptState, RunRecord};
-use multibeam_model::{GroupId, SessionId, SpecState, Timestamp};
+use multibeam_model::{GroupId, LossCause, NotRunCause, SessionId, SpecState, Timestamp};
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_rt::access::Peer;
 use multibeam_rt::identity::{Identity, Role};

@@ -2,12 +2,12 @@
 
 use std::borrow::Cow;
 
+use multibeam_reader::RunResults;
 use multibeam_run_format::summary::Summary;
 use multibeam_runs::access::{RunAccess, ensure_no_other_host_writes};
 use multibeam_runs::conclusion::{fetch_conclusion, read_conclusion};
 use multibeam_runs::page;
 use multibeam_runs::paste::RunAt;
-use multibeam_runs::read::RunResults;
 use multibeam_runs::summarize::summarize_results;
 
 use crate::args::{AttachArgs, ColorChoice};

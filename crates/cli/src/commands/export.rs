@@ -1,10 +1,10 @@
 //! `multibeam export`: converts results to the formats of Sonobuoy or TestGrid.
 
+use multibeam_reader::RunResults;
 use multibeam_run_format::TargetJson;
 use multibeam_run_format::export::ExportMetadata;
 use multibeam_run_format::plugins::PLUGINS;
 use multibeam_runs::export::{sonobuoy_archive, write_testgrid_build};
-use multibeam_runs::read::RunResults;
 
 use crate::args::{ExportArgs, ExportFormat};
 use crate::error::{CliError, Exit};

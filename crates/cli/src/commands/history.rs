@@ -8,12 +8,13 @@ use multibeam_model::spec_text::lowercase_without_tags;
 use multibeam_runs::history::{DurationImport, HistoryStore, ImportError, import_spec_durations};
 use multibeam_runs::read::send_reader_warnings;
 use multibeam_support::files::write_file;
+use multibeam_text::format_error_chain;
 
 use crate::args::{
     ColorChoice, HistoryArgs, HistoryCommand, HistoryExportArgs, HistoryImportArgs,
     HistoryListArgs, RunLocation,
 };
-use crate::error::{CliError, Exit, OrExitStatus as _, combine_results, format_error_chain};
+use crate::error::{CliError, Exit, OrExitStatus as _, combine_results};
 use crate::notices::stderr_notices;
 use crate::terminal::{count, print, print_message, print_verbatim, stdout_style, warn};
 use crate::view::history::{DurationFilter, json, text};

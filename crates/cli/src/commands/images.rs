@@ -3,19 +3,19 @@
 use std::io::Write as _;
 use std::path::Path;
 
-use multibeam_images::mirror_release;
 use multibeam_images::{
     ImageError, MirrorEvent, MirrorOutcome, MirrorRequest, MirrorTarget, PlannedCopy, images_in,
-    mirror, mirror_planned, plan_copies,
+    mirror, mirror_planned, mirror_release, plan_copies,
 };
 use multibeam_runner::suites::conformance::is_conformance_image;
 use multibeam_runner::suites::images::{SuiteImageList, SuiteWithOrigin, list_suite_images};
 use multibeam_runner::suites::repo_list::Registries;
 use multibeam_support::cache;
+use multibeam_text::format_error_chain;
 use serde_json::{Value, json};
 
 use crate::args::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, ImagesOf};
-use crate::error::{CliError, Exit, format_error_chain};
+use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::terminal::{
     ProgressMeter, count, format_byte_size, print, print_message, print_note, sanitize_line,

@@ -1,8 +1,8 @@
 //! `multibeam merge`: combines the results of shards and other CI jobs.
 
+use multibeam_reader::RunResults;
 use multibeam_runner::shards::Merge;
 use multibeam_runs::paste::RunAt;
-use multibeam_runs::read::RunResults;
 
 use crate::args::{ColorChoice, MergeArgs};
 use crate::error::{CliError, Exit, OrExitStatus as _};

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
-use multibeam_runs::list::{RunListEntry, RunListRow, list_run_summaries};
+use multibeam_runs::list::{RunListEntry, list_run_summaries};
 use multibeam_text::{Column, Table};
 
 use crate::args::RunsArgs;
@@ -22,10 +22,7 @@ pub(super) async fn run(args: RunsArgs) -> Result<Exit, CliError> {
 
 fn write(out: &mut impl Write, runs: Vec<RunListEntry>, json: bool) -> io::Result<()> {
     if json {
-        return crate::terminal::write_json(
-            out,
-            &Vec::from_iter(runs.into_iter().map(RunListRow::from)),
-        );
+        return crate::terminal::write_json(out, &runs);
     }
     if runs.is_empty() {
         return writeln!(out, "no runs");

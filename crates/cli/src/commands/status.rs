@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use multibeam_model::event::EVENT_FORMAT;
 use multibeam_model::status::RunStatus;
+use multibeam_reader::RunResults;
 use multibeam_run_format::summary::{RunState, SpecResultCounts, Summary};
 use multibeam_runner::Conclusion;
 use multibeam_runs::access::RunAccess;
 use multibeam_runs::conclusion::fetch_conclusion;
-use multibeam_runs::read::RunResults;
 use multibeam_runs::status::current_summary;
 use multibeam_runs::summarize::summarize_results;
 use serde::Serialize;

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
-use multibeam_conformance::input;
 use multibeam_conformance::report::{self, Format};
-use multibeam_conformance::{PullRequest, Request, Verdict, VerificationReport, claimed_release};
+use multibeam_conformance::{
+    PullRequest, Request, Verdict, VerificationReport, claimed_release, input,
+};
 use multibeam_submission::evidence::{
     check_urls, expand_result_paths, keep_conformance_results, verify_for_certification,
     verify_run_checksums,

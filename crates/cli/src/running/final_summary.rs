@@ -5,13 +5,13 @@ use std::path::Path;
 use multibeam_live_view::failed::{RunFailureDetails, SpecFailureDetails};
 use multibeam_live_view::summary::render_summary;
 use multibeam_model::spec_text::matches_query;
+use multibeam_reader::RunResults;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_run_format::RunJson;
 use multibeam_run_format::summary::{RunState, Summary};
 use multibeam_runner::{Conclusion, Outcome};
 use multibeam_runs::page::HtmlReport;
 use multibeam_runs::paste::{RunAt, format_command, rerun_args};
-use multibeam_runs::read::RunResults;
 use multibeam_runs::summarize::summarize_results;
 
 use super::last_json_line::{LastJsonLine, with_conclusion};

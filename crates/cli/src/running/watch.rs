@@ -2,13 +2,13 @@
 
 use multibeam_live_view::layout::render_full_status;
 use multibeam_model::status::RunStatus;
+use multibeam_reader::RunResults;
 use multibeam_rt::drain::Signals;
 use multibeam_run_dir::{Activity, FinishingStep, Phase, observe_phase};
 use multibeam_run_format::summary::Summary;
 use multibeam_runner::await_retries;
 use multibeam_runs::access::{RunAccess, wait_while_phase};
 use multibeam_runs::grpc::served::RunClient;
-use multibeam_runs::read::RunResults;
 use multibeam_runs::status::fetch_current_status;
 use multibeam_support::notice::{Notice, Notices};
 

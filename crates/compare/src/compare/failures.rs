@@ -3,12 +3,14 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use multibeam_text::{truncate_to_bytes, without_colours};
+
 use super::table::{OutcomeTable, Test};
 use super::{FailingSpec, FailureGroup, TargetHistory, UnstableSpec};
 use crate::bits::TargetSet;
 use crate::explain::{Explainer, Explanation};
 use crate::history::FailureTrend;
-use crate::message::{mask_variable_parts, truncate_to_bytes, without_colours};
+use crate::message::mask_variable_parts;
 
 /// Longer messages are truncated. The test reports have the full text.
 const MAX_MESSAGE_BYTES: usize = 4 << 10;

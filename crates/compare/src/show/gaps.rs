@@ -3,14 +3,13 @@
 use std::fmt::Write as _;
 
 use maud::{Markup, html};
-use multibeam_html::{Column, State, card, collapsible, escape_unprintable, table};
+use multibeam_html::{Column, State, card, collapsible, table};
 use multibeam_reader::roster::SkippedSpecs;
 use multibeam_text::markdown::code;
-use multibeam_text::plural;
-use multibeam_text::to_sentence;
+use multibeam_text::{count, escape_unprintable, plural, to_sentence};
 
 use super::text::{Line, Tone};
-use super::words::{count, format_times, list};
+use super::words::{format_times, list};
 use crate::gaps::{CoverageGaps, NotRunCause, Rerun, StoppedSpec, StoppedSpecGroup};
 
 /// How many groups of each kind are listed outside of JSON.

@@ -6,13 +6,14 @@ mod tests;
 
 use maud::{Markup, html};
 use multibeam_html::{
-    Column, Page, State, badge, card, code_block, collapsible, definition_list, escape_unprintable,
-    filter_input, state_cell, table, verdict_banner,
+    Column, Page, State, badge, card, code_block, collapsible, definition_list, filter_input,
+    state_cell, table, verdict_banner,
 };
-use multibeam_text::to_sentence;
+use multibeam_text::{count, escape_unprintable, to_sentence};
 
 use super::gaps::{informational_gaps, stopped_spec_cards};
-use super::words::{self, count, list};
+use super::words;
+use super::words::list;
 use crate::compare::{Comparison, FailingSpec, FailureGroup};
 use crate::explain::Explanation;
 use crate::gaps::CoverageGaps;

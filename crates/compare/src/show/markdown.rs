@@ -2,9 +2,10 @@
 
 use std::fmt::Write as _;
 
+use multibeam_text::count;
 use multibeam_text::markdown::{code, code_block};
 
-use super::words::{self, count};
+use super::words;
 use crate::compare::{Comparison, FailureGroup};
 use crate::gaps::CoverageGaps;
 

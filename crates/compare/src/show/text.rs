@@ -1,9 +1,9 @@
 //! Renders a comparison of test results as lines for a terminal or a log. Callers choose the colour for each [`Tone`],
 //! and must escape control characters.
 
-use multibeam_text::{Column, Table};
+use multibeam_text::{Column, Table, count};
 
-use super::words::{self, count};
+use super::words;
 use crate::compare::{Comparison, FailureGroup, TargetSummary};
 
 /// How many specs of a group are listed.

@@ -1,7 +1,7 @@
 //! Puts a comparison of test results into words, for all output formats. An *explanation* is a condition on target
 //! labels, such as `kube-proxy=ipvs`, that separates the targets where a spec fails from those where it passes.
 
-pub use multibeam_text::count;
+use multibeam_text::count;
 
 use crate::compare::{Comparison, FailingSpec, FailureGroup, TargetHistory, UnstableSpec};
 use crate::explain::{Condition, Explanation};

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::path::Path;
 
-use multibeam_files::walk;
+use multibeam_files::{WalkError, walk};
 
 use super::InputError;
 use super::collector::EvidenceCollector;
@@ -20,10 +20,11 @@ pub(super) fn read(root: &Path) -> Result<Vec<Evidence>, InputError> {
         display_path.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(&display_path);
     let absolute = fs::canonicalize(root).map_err(|source| io_error(root, source))?;
     let mut collector = EvidenceCollector::new(display_path.to_owned());
+    let unreadable = |error: WalkError| io_error(&error.path, error.source);
     let mut entries = walk(root).into_iter();
     while let Some(entry) = entries.next() {
         collector.count_entry()?;
-        let entry = entry.map_err(|error| io_error(root, error.into()))?;
+        let entry = entry.map_err(WalkError::from).map_err(unreadable)?;
         let (path, kind) = (entry.path(), entry.file_type());
         if kind.is_dir() && SKIPPED_DIRS.iter().any(|skipped| entry.file_name() == *skipped) {
             entries.skip_current_dir();
@@ -36,7 +37,7 @@ pub(super) fn read(root: &Path) -> Result<Vec<Evidence>, InputError> {
                 () if kind.is_symlink() => FileKind::Link,
                 () => FileKind::Special,
             };
-            let size = entry.metadata().map_err(|error| io_error(root, error.into()))?.len();
+            let size = entry.metadata().map_err(WalkError::from).map_err(unreadable)?.len();
             let name = entry.relative_path().to_string_lossy();
             collector.add_entry(&name, kind, size, || File::open(path))?;
         }

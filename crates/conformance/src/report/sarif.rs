@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use multibeam_text::percent_encode_path;
 use serde_json::{Value, json};
 
 use super::outdated_warning;
@@ -66,7 +67,7 @@ fn results(outcome: &Outcome, report: &VerificationReport) -> Vec<Value> {
         // Code scanning views hide results that have no location, so a finding without a file points to the verified
         // directory (`report.place`).
         let file = finding.file.as_deref().unwrap_or(&report.place);
-        let mut location = json!({"artifactLocation": {"uri": uri(file)}});
+        let mut location = json!({"artifactLocation": {"uri": percent_encode_path(file)}});
         if let Some(line) = finding.line {
             location["region"] = json!({"startLine": line});
         }
@@ -83,17 +84,15 @@ fn level(level: Level) -> &'static str {
     }
 }
 
-/// A path as a relative reference (RFC 3986).
-fn uri(path: &str) -> String {
-    multibeam_text::percent_encode_path(path)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn paths_become_references() {
-        assert_eq!(uri("v1.36/cool kube/é%.log"), "v1.36/cool%20kube/%C3%A9%25.log");
+        assert_eq!(
+            percent_encode_path("v1.36/cool kube/é%.log"),
+            "v1.36/cool%20kube/%C3%A9%25.log"
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! Renders the coverage report's map of the Kubernetes API: an icicle chart of stability levels, groups, and operations.
 
-use multibeam_html::{Column, Markup, State, badge, collapsible, escape_unprintable, html, table};
+use multibeam_html::{Column, Markup, State, badge, collapsible, html, table};
+use multibeam_text::escape_unprintable;
 
 use crate::answers::{Counts, OperationCoverage};
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use multibeam_files::walk;
+use multibeam_files::{WalkError, walk};
 
 use super::StoreError;
 use crate::events::is_log_or_archive;
@@ -27,7 +27,9 @@ pub(super) fn find_log_files(paths: &[PathBuf]) -> Result<LogFiles, StoreError> 
             continue;
         }
         for entry in walk(root) {
-            let entry = entry.map_err(|error| read_error(error.into()))?;
+            let entry = entry
+                .map_err(WalkError::from)
+                .map_err(|WalkError { path, source }| StoreError::Read { path, source })?;
             let (is_dir, path) = (entry.file_type().is_dir(), entry.into_path());
             if path.is_file() && is_log_or_archive(&path) {
                 files.logs.push(path);

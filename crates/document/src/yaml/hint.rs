@@ -29,7 +29,7 @@ pub(super) fn syntax_hint(scanner_message: &str) -> Option<&'static str> {
         Some("an alias such as *name needs an anchor &name before it")
     } else if has("escape") {
         Some("write \\\\ for \\ in double quotes, or put patterns in single quotes")
-    } else if has("quoted scalar") || has("unclosed quote") {
+    } else if has("quoted scalar") {
         Some("a quote is not closed, or the text continues on a line that is not indented")
     } else if has("mapping values are not allowed") || has("simple key") {
         Some(
@@ -37,7 +37,7 @@ pub(super) fn syntax_hint(scanner_message: &str) -> Option<&'static str> {
         )
     } else if has("unexpected character") || has("start any token") {
         Some("put text that starts with @, `, % or another special character in quotes")
-    } else if has("flow") || has("bracket") || has("illegal placement") {
+    } else if has("flow") || has("illegal placement") {
         Some(
             "a \"[\" or \"{\" is not closed, or text within it needs quotes, such as '[sig-network]' and '${matrix.cni}'",
         )

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, Span as RawSpan, Tag};
+use saphyr_parser::{Event, Parser, ScalarStyle, Span as RawSpan, Tag};
 
 use super::entries::{MERGE_KEY, insert, merge};
 use super::hint::{find_stray_character, syntax_hint};
@@ -65,24 +65,16 @@ impl Loader<'_, '_, '_> {
         for event in Parser::new_from_str(text) {
             let (event, raw) = match event {
                 Ok(parsed) => parsed,
-                Err(mut error) => {
-                    // An unclosed quote is noticed on a later line. Without that line, the error is at the quote.
-                    if let (ErrorKind::InvalidQuotedScalarIndent, Some(end)) =
-                        (error.kind(), error.marker().byte_offset())
-                    {
-                        error = Parser::new_from_str(text[..end].trim_end())
-                            .find_map(Result::err)
-                            .unwrap_or(error);
-                    }
+                Err(error) => {
                     let error_span =
                         Span::at(error.marker().line().max(1), error.marker().col() + 1);
-                    self.report_syntax_error(error_span, &error.info());
+                    self.report_syntax_error(error_span, error.info());
                     return Err(Stop);
                 }
             };
             let span = self.span(raw);
             match event {
-                Event::DocumentStart(..) => {
+                Event::DocumentStart(_) => {
                     documents += 1;
                     if documents > 1 {
                         let hint = "put each in a file of its own".to_owned();
@@ -98,22 +90,22 @@ impl Loader<'_, '_, '_> {
                     let node = self.scalar(value.into_owned(), style, tag.as_deref(), span)?;
                     self.add_node(node, anchor)?;
                 }
-                Event::SequenceStart(_, anchor, tag) => {
+                Event::SequenceStart(anchor, tag) => {
                     self.start_collection(span, anchor, false, tag.as_deref())?
                 }
-                Event::MappingStart(_, anchor, tag) => {
+                Event::MappingStart(anchor, tag) => {
                     self.start_collection(span, anchor, true, tag.as_deref())?
                 }
                 Event::SequenceEnd | Event::MappingEnd => self.end_collection(span)?,
-                _ => {}
+                Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentEnd => {}
             }
         }
         Ok(())
     }
 
     fn span(&self, raw: RawSpan) -> Span {
-        let pos = |m: granit_parser::Marker| Pos { line: m.line().max(1), column: m.col() + 1 };
-        Span { start: pos(raw.tag_start().unwrap_or(raw.start)), end: pos(raw.end) }
+        let pos = |m: saphyr_parser::Marker| Pos { line: m.line().max(1), column: m.col() + 1 };
+        Span { start: pos(raw.start), end: pos(raw.end) }
     }
 
     fn report_syntax_error(&mut self, span: Span, info: &str) {
@@ -195,18 +187,18 @@ impl Loader<'_, '_, '_> {
     /// Rejects unsupported tags. Returns whether the tag makes a plain scalar a string.
     fn check_tag(&mut self, tag: Option<&Tag>, span: Span) -> Result<bool, Stop> {
         let Some(tag) = tag else { return Ok(false) };
-        if tag.is_yaml_core_schema() && tag.suffix() == "str" {
+        if tag.is_yaml_core_schema() && tag.suffix == "str" {
             return Ok(true);
         }
         let core_tags = ["int", "float", "bool", "null", "seq", "map"];
         // "!" alone means that the type is not guessed: the value is a string.
-        let is_bare = tag.handle() == "!" && tag.suffix().is_empty()
-            || tag.handle().is_empty() && tag.suffix() == "!";
-        let is_core = tag.is_yaml_core_schema() && core_tags.contains(&tag.suffix());
+        let is_bare = tag.handle == "!" && tag.suffix.is_empty()
+            || tag.handle.is_empty() && tag.suffix == "!";
+        let is_core = tag.is_yaml_core_schema() && core_tags.contains(&tag.suffix.as_str());
         if !is_bare && !is_core {
             let message = format!(
                 "YAML tag {} is not supported",
-                quote(&format!("{}{}", tag.handle(), tag.suffix()))
+                quote(&format!("{}{}", tag.handle, tag.suffix))
             );
             let hint = format!(
                 "{} is plain data; files are not included and nothing is evaluated",

@@ -1,8 +1,8 @@
 //! Writes the status of targets as a badge for a README.
 
 use maud::html;
+use multibeam_text::count;
 
-use super::words::count;
 use crate::digest::{Digest, TestClassification, Verdict};
 use crate::gate_report::GateReport;
 use crate::grid::Grid;

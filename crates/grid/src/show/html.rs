@@ -10,15 +10,14 @@ use std::time::Duration;
 use multibeam_compare::show::gaps;
 use multibeam_html::{
     Column as Heading, Markup, Page, State as CellState, badge, card, code_block, collapsible,
-    escape_unprintable, filter_input, html, short_duration, sparkline, state_cell, table,
-    verdict_banner,
+    filter_input, html, short_duration, sparkline, state_cell, table, verdict_banner,
 };
 use multibeam_model::spec_text::sig;
-use multibeam_text::join_with_and;
-use multibeam_text::to_sentence;
-pub use urls::{encode_url_component, relative_url};
+use multibeam_text::{count, escape_unprintable, join_with_and, to_sentence};
+pub use urls::relative_url;
 
-use super::words::{self, count, format_date_time};
+use super::words;
+use super::words::format_date_time;
 use crate::digest::{NewFailureGroup, TargetDigest, TestClassification, Verdict};
 use crate::gate::GateBlocker;
 use crate::gate_report::GateReport;

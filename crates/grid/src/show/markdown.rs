@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use multibeam_compare::show::gaps;
-use multibeam_text::capitalize_first;
 use multibeam_text::markdown::{cell, code, code_block};
+use multibeam_text::{capitalize_first, count};
 
-use super::words::{self, count};
+use super::words;
 use crate::digest::{NewFailureGroup, TestClassification};
 use crate::gate_report::GateReport;
 

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use jiff::Timestamp;
-pub use multibeam_compare::show::words::{count, format_times};
+pub use multibeam_compare::show::words::format_times;
+use multibeam_text::count;
 use multibeam_text::{join_with_and, plural};
 
 use crate::digest::{Change, Digest, TestClassification, TestDigest, Verdict};

@@ -2,13 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_html::{
-    Column, Markup, State, badge, escape_unprintable, html, table, verdict_banner,
-};
-use multibeam_run_format::Remark;
-use multibeam_run_format::RemarkKind;
-use multibeam_run_format::TargetJson;
-use multibeam_text::to_sentence;
+use multibeam_html::{Column, Markup, State, badge, html, table, verdict_banner};
+use multibeam_run_format::{Remark, RemarkKind, TargetJson};
+use multibeam_text::{escape_unprintable, to_sentence};
 
 use super::FailureLinks;
 use super::formatting::{count, join_with_and, render_message};

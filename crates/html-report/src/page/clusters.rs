@@ -1,6 +1,7 @@
 //! The section of the HTML report that breaks down results by cluster.
 
-use multibeam_html::{Column, Markup, escape_unprintable, html, table};
+use multibeam_html::{Column, Markup, html, table};
+use multibeam_text::escape_unprintable;
 
 use crate::clusters::ClusterBreakdown;
 

@@ -5,14 +5,13 @@ mod evidence;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_compare::message::truncate_to_bytes;
 use multibeam_compare::{Comparison, FailingSpec, FailureGroup, compare};
 use multibeam_html::{
-    Markup, PreEscaped, State, badge, card, code_block, definition_list, escape_unprintable,
-    filter_input, html,
+    Markup, PreEscaped, State, badge, card, code_block, definition_list, filter_input, html,
 };
 use multibeam_reader::outcomes::Outcome;
 use multibeam_run_format::summary::Summary;
+use multibeam_text::{escape_unprintable, truncate_to_bytes};
 
 use super::budget::SizeBudget;
 use super::failure_id;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use multibeam_ginkgo::report::GoTime;
-use multibeam_html::{Markup, escape_unprintable, html, short_duration};
+use multibeam_html::{Markup, html, short_duration};
+use multibeam_text::escape_unprintable;
 
 pub(super) use multibeam_text::{count, join_with_and};
 

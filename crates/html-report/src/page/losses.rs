@@ -1,10 +1,10 @@
 //! The section of the HTML report on infrastructure problems: lost attempts (spec executions that ended without a
 //! result), specs that were not run, and refused workers.
 
-use multibeam_html::{Column, Markup, State, badge, escape_unprintable, html, table};
+use multibeam_html::{Column, Markup, State, badge, html, table};
 use multibeam_run_format::TargetJson;
 use multibeam_run_format::summary::{Summary, TargetSummary};
-use multibeam_text::to_sentence;
+use multibeam_text::{escape_unprintable, to_sentence};
 
 use super::formatting::{count, format_time, render_message};
 use crate::evidence::describe_lost_files;

@@ -1,8 +1,9 @@
 //! The section of the HTML report that lists specs that skipped themselves, and filters that match nothing.
 
 use multibeam_compare::show::gaps::skipped_specs_html;
-use multibeam_html::{Markup, escape_unprintable, html};
+use multibeam_html::{Markup, html};
 use multibeam_reader::roster::OmittedSpecs;
+use multibeam_text::escape_unprintable;
 
 use super::formatting::{count, render_message};
 use crate::input::Run;

@@ -1,8 +1,9 @@
 //! The section of the HTML report that lists each plugin's results and the location of its files.
 
-use multibeam_html::{Column, Markup, State, badge, escape_unprintable, html, table};
+use multibeam_html::{Column, Markup, State, badge, html, table};
 use multibeam_run_format::TargetJson;
 use multibeam_run_format::plugins::{PLUGINS, PluginJson};
+use multibeam_text::escape_unprintable;
 
 use super::verdict_badge_state;
 use crate::input::Run;

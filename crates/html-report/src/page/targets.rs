@@ -1,9 +1,9 @@
 //! The section of the HTML report that lists each target's verdict, counts, labels, suite, and duration.
 
-use multibeam_html::{Column, Markup, badge, escape_unprintable, html, short_duration, table};
+use multibeam_html::{Column, Markup, badge, html, short_duration, table};
 use multibeam_run_format::TargetJson;
 use multibeam_run_format::summary::{Summary, TargetSummary};
-use multibeam_text::capitalize_first;
+use multibeam_text::{capitalize_first, escape_unprintable};
 
 use super::verdict_badge_state;
 use crate::input::Run;

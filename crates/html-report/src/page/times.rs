@@ -5,9 +5,10 @@ mod plan;
 
 use std::collections::BTreeSet;
 
-use multibeam_html::{Column, Markup, escape_unprintable, html, table};
+use multibeam_html::{Column, Markup, html, table};
 use multibeam_model::timeline::LostAttemptSpan;
 use multibeam_run_format::TargetJson;
+use multibeam_text::escape_unprintable;
 
 use super::FailureLinks;
 use super::formatting::{count, format_duration};

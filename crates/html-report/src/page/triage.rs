@@ -1,9 +1,9 @@
 //! The section of the HTML report on flaky specs and known failures.
 
-use multibeam_html::{Column, Markup, escape_unprintable, html, table};
+use multibeam_html::{Column, Markup, html, table};
 use multibeam_run_format::Conclusion;
 use multibeam_run_format::triage::{TRIAGE_JSON, TriageRow};
-use multibeam_text::shorten;
+use multibeam_text::{escape_unprintable, shorten};
 
 use super::formatting::count;
 

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use multibeam_html::{
     Bar, BarKind, Column, Figure, IncidentMark, Lane, Page, Row, State, Timeline, badge, bar, card,
-    code_block, collapsible, definition_list, escape_unprintable, filter_input, html, key_figures,
-    log_block, sparkline, stacked_bar, state_cell, table, verdict_banner,
+    code_block, collapsible, definition_list, filter_input, html, key_figures, log_block,
+    sparkline, stacked_bar, state_cell, table, verdict_banner,
 };
+use multibeam_text::escape_unprintable;
 
 /// Renders all components, with `text` wherever untrusted text can appear.
 pub(crate) fn page(text: &str) -> String {

@@ -58,6 +58,17 @@ fn a_document_that_is_the_secret_keeps_only_its_shape() {
 }
 
 #[test]
+fn yaml_with_colours_or_many_comments_is_still_read_as_yaml() {
+    for more in
+        ["log: |\n  \x1b[31mred\n".to_owned(), format!("list:\n{}- a\n", "# - old\n".repeat(200))]
+    {
+        let content = format!("{more}long: correct horse\n  battery9\n");
+        let yaml = cleaned(&["correct horse battery9"], "a.yaml", &content);
+        assert_eq!(yaml, format!("{more}long: \"[redacted]\"\n"));
+    }
+}
+
+#[test]
 fn yaml_keeps_its_types_in_every_style() {
     let content = "# ä hunter22\nä: 'ö' # ü\npostgres: postgres\nname: postgres\nempty:\nplain: hunter22-and more # stays
 single: 'it''s hunter22' # stays\ndouble: \"a\\thunter22\"\nflow: [hunter22, {a: b hunter22}]

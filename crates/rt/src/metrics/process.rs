@@ -1,7 +1,6 @@
 //! Standard process metrics, read from `/proc` at each scrape.
 
-use std::fmt;
-use std::fs;
+use std::{fmt, fs};
 
 use procfs::process::{Process, Status};
 use prometheus_client::collector::Collector;

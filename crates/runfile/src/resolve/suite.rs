@@ -6,14 +6,13 @@ use multibeam_document::render::quote;
 use multibeam_document::yaml::{Span, Spanned};
 
 use super::expand::TemplateExpander;
-use crate::label_filter;
 use crate::mode::Mode;
-use crate::pattern;
 use crate::settings::args::{self, ForbiddenSetting};
 use crate::settings::run::RawRun;
 use crate::settings::suite::{DEFAULT_SUITE_TIMEOUT, RawSuite, Suite};
 use crate::settings::target::RawTarget;
 use crate::template::{MatrixRow, Template};
+use crate::{label_filter, pattern};
 
 /// Whether the run file must name a suite. It need not if the workers run in pods, whose image has the suite, if only
 /// plugins run, or if the run is for permanently deployed workers (services), which fetch the suite themselves.
@@ -112,7 +111,7 @@ pub(super) fn resolve(
         expander.error_once(Code::BadLabelFilter, source, message, Some(error.hint));
     }
     if raw.skips_idle_waits {
-        env.insert("MULTIBEAM_SKIP_IDLE_WAITS".to_owned(), "1".to_owned());
+        env.insert(multibeam_model::idle_waits::VARIABLE.to_owned(), "1".to_owned());
     }
     let focus = expand_patterns("focus", suite.focus.as_ref(), row, expander);
     let skip = expand_patterns("skip", suite.skip.as_ref(), row, expander);

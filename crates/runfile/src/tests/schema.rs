@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use granit_parser::{Event, Parser, ScalarStyle};
+use saphyr_parser::{Event, Parser, ScalarStyle};
 use serde_json::{Map, Value, json};
 
 use crate::example::Example;
@@ -20,11 +20,11 @@ fn to_json(text: &str) -> Option<Value> {
     let mut root = None;
     for event in Parser::new_from_str(text.trim_start_matches('\u{feff}')) {
         let value = match event.ok()?.0 {
-            Event::SequenceStart(_, 0, None) => {
+            Event::SequenceStart(0, None) => {
                 stack.push((json!([]), None));
                 continue;
             }
-            Event::MappingStart(_, 0, None) => {
+            Event::MappingStart(0, None) => {
                 stack.push((Value::Object(Map::new()), None));
                 continue;
             }

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use multibeam_coordinator::files::folder::SUITE_FILES_DIRECTORY;
-use multibeam_ginkgo::argv::given::last_flag_value;
-use multibeam_ginkgo::argv::given::take_flag_values;
+use multibeam_ginkgo::argv::given::{last_flag_value, take_flag_values};
 use multibeam_kubernetes::pods::objects::docker_config_path;
 use multibeam_model::idle_waits;
 use multibeam_model::round::repeat_mode;

@@ -5,12 +5,12 @@ use std::path::Path;
 
 use multibeam_model::run::TargetSpec;
 use multibeam_reader::own;
+use multibeam_run_format::context::SHARD_LABEL;
 use multibeam_run_format::expected::{ExpectedResults, MatrixScope};
 use multibeam_runfile::DEFAULT_RUN_NAME;
 use multibeam_runs::request::RunRequest;
 use multibeam_runs::request::options::RunOptions;
 use multibeam_runs::{expected_results, past};
-use multibeam_shards::SHARD_LABEL;
 use multibeam_support::error::{Error, ErrorKind};
 
 use super::builder::{Run, RunSource};

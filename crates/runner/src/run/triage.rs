@@ -28,11 +28,10 @@ use multibeam_support::error::Error;
 use super::conflicts::certified_run_with_notes_error;
 use super::control::Control;
 use super::follow_up::{FollowUpRun, retry_failed_specs};
-use super::masked_failures;
 use super::outcome::Outcome;
 use super::resolve::ResolvedRun;
-use super::service_retries;
 use super::started::EndedRun;
+use super::{masked_failures, service_retries};
 use crate::engine::embedded::StartKind;
 
 /// Compares the results with the known failures, and writes `triage.json`, which helps decide whether the CI job

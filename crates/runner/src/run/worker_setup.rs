@@ -3,12 +3,13 @@
 use std::path::Path;
 
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_images::{SuiteSource, repo_list_for_mirror, upstream_release};
+use multibeam_images::{SuiteSource, repo_list_for_mirror};
 use multibeam_kubernetes::{Cluster, Finding, RunRequirements, Severity, diagnose};
 use multibeam_model::run::SuiteSpec;
 use multibeam_runs::certification::required_test_lists;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
+use multibeam_text::release::upstream_release;
 use multibeam_text::version::ClusterVersion;
 use multibeam_worker::agent::TargetSetup;
 use tokio::sync::Mutex;

@@ -8,19 +8,20 @@ use multibeam_coverage::answers::Counts;
 use multibeam_coverage::schedule::{Schedule, SpecExecution};
 use multibeam_coverage::{AuditLogSet, ReleaseFallback, Store, StoreError};
 use multibeam_ginkgo::report::{SpecSummary, read_raw_reports};
+use multibeam_reader::RunResults;
 use multibeam_run_format::TargetJson;
 use multibeam_run_format::layout::REPORT_JSON;
 use multibeam_run_format::run_json::timestamp_from_go;
 use multibeam_support::clock::now;
-use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _, format_error_chain};
+use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::notice::Notices;
+use multibeam_text::format_error_chain;
 use serde_json::value::RawValue;
 
 use super::openapi;
 use super::sources::AuditSources;
 use super::store::{COVERAGE_DB_FILE, warn_about_unreadable_input};
 use crate::paste::{RunAt, format_command};
-use crate::read::RunResults;
 
 /// Collects the coverage of a run whose results were just written to `directory`, if its run file enables coverage. A
 /// repeated call adds only new requests. A failure is reported as a notice, and does not change the run's outcome.

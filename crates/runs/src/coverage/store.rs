@@ -1,9 +1,8 @@
 //! The name of the API coverage database, and the warnings after an audit log was added to it.
 
 use multibeam_coverage::ImportSummary;
-use multibeam_support::error::format_error_chain;
 use multibeam_support::notice::Notices;
-use multibeam_text::count;
+use multibeam_text::{count, format_error_chain};
 
 /// The name of the database in the results directory.
 pub const COVERAGE_DB_FILE: &str = "coverage.db";

@@ -7,8 +7,8 @@ use multibeam_reader::plugins::{file_tests, result_files};
 use multibeam_reader::{Test, TestRole, sonobuoy_results};
 use multibeam_run_format::export::sonobuoy::SonobuoyItem;
 use multibeam_run_format::plugins::{Driver, PluginJson, PodJson, ResultFormat};
-use multibeam_support::error::format_error_chain;
 use multibeam_support::files::read_limited;
+use multibeam_text::format_error_chain;
 
 /// The size limit for copying the item tree of a result file in Sonobuoy's `manual` format into the export.
 const MAX_MANUAL_RESULT_BYTES: usize = multibeam_reader::limits::MAX_MANUAL_FILE_BYTES as usize;

@@ -1,11 +1,11 @@
 //! Exports a target as a Sonobuoy archive, with its suite results, plugin results, and cluster snapshots.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, Write};
+use std::io::{BufReader, Write};
 use std::path::{Path, PathBuf};
 
-use multibeam_files::OutputDir;
-use multibeam_files::walk;
+use multibeam_files::{OutputDir, WalkError, walk};
+use multibeam_reader::RunResults;
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_run_format::export::ExportMetadata;
 use multibeam_run_format::export::sonobuoy::{
@@ -19,14 +19,14 @@ use multibeam_support::files::{private_temp_dir, write_creating_dirs, write_erro
 use serde_json::json;
 
 use super::plugins::{plugin_result_items, pod_error_path};
-use crate::read::RunResults;
 use crate::snapshots;
 
 /// The plugin with which Sonobuoy collects the systemd journals of nodes.
 const JOURNAL_PLUGIN: &str = "systemd-logs";
 
 /// Writes a target's results as a Sonobuoy archive in `output_dir`, and returns the archive's path.
-/// The journals of nodes are included only on request.
+/// With `journals_as_plugin`, node journals appear as the results of a `systemd-logs` plugin that passed. Otherwise
+/// they stay among the snapshot files.
 ///
 /// # Errors
 /// When its files cannot be read, or the archive cannot be written.
@@ -165,7 +165,7 @@ fn add_tree(
         return Ok(());
     }
     for entry in walk(directory) {
-        let entry = entry.map_err(io::Error::from)?;
+        let entry = entry.map_err(|error| WalkError::from(error).source)?;
         if entry.file_type().is_file() && include(entry.path()) {
             add_file(
                 tarball,

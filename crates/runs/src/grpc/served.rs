@@ -3,9 +3,10 @@
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::RunState;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
-use multibeam_proto::coordinator::v1::CancelResponse;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
-use multibeam_proto::coordinator::v1::{CancelRequest, ListRunsRequest, StatusRequest};
+use multibeam_proto::coordinator::v1::{
+    CancelRequest, CancelResponse, ListRunsRequest, StatusRequest,
+};
 use multibeam_reader::ReadError;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_support::error::Error;

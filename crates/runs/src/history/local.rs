@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use multibeam_durations::History;
 use multibeam_durations::file::{self, FileError, ParsedHistory, RowDefaults};
 use multibeam_model::measurement::Measurement;
-use multibeam_support::error::format_error_chain;
 use multibeam_support::files::{WriteError, write_atomically};
 use multibeam_support::notice::Notices;
+use multibeam_text::format_error_chain;
 
 /// The file's name in a results directory.
 const HISTORY_FILE: &str = "history.csv";

@@ -8,6 +8,7 @@ use multibeam_html_report::clusters::ClusterBreakdown;
 use multibeam_html_report::input::Run;
 use multibeam_html_report::reading::Failure;
 use multibeam_model::spec_text::collapse_white_space;
+use multibeam_reader::RunResults;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_reader::roster::OmittedSpecs;
 use multibeam_run_format::TargetJson;
@@ -18,7 +19,6 @@ use serde::{Deserialize, Serialize};
 
 use super::run_data::{cluster_breakdowns, read_target_report};
 use crate::certification::{CertificationAnswer, read_certification_answers};
-use crate::read::RunResults;
 
 /// The path and the findings of a run's HTML report.
 #[derive(Debug, Default)]

@@ -5,10 +5,10 @@ use std::path::Path;
 use multibeam_conformance::input;
 use multibeam_html_report::foreign;
 use multibeam_html_report::input::{Run, Target};
-use multibeam_images::upstream_release;
 use multibeam_support::clock::now;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
+use multibeam_text::release::upstream_release;
 
 use super::certificate::foreign_certification_section;
 use crate::read::send_reader_warnings;

@@ -3,12 +3,11 @@
 
 use std::path::Path;
 
-use multibeam_grid::show::html::encode_url_component;
 use multibeam_grid::{Grid, GridQuery, KnownFailureNotes, Results};
 use multibeam_support::clock::now;
 use multibeam_support::error::{Error, ErrorKind};
 use multibeam_support::notice::Notices;
-use multibeam_text::decode;
+use multibeam_text::{decode, percent_encode};
 
 const MAX_NOTES_BYTES: u64 = 1 << 20;
 
@@ -120,8 +119,8 @@ fn no_target_error(results: &Results, filter: &GridQuery) -> Error {
 pub fn report_url_for_test(report_url: &str, test: Option<&str>) -> String {
     let Some(test) = test else { return report_url.to_owned() };
     // The report's search box matches names as they are displayed, so escape the name in the same way.
-    let test = multibeam_html::escape_unprintable(test);
+    let test = multibeam_text::escape_unprintable(test);
     // The search treats a word with a leading minus sign as an exclusion.
     let words: Vec<&str> = test.split_whitespace().filter(|word| !word.starts_with('-')).collect();
-    format!("{report_url}?find={}#failures", encode_url_component(&words.join(" ")))
+    format!("{report_url}?find={}#failures", percent_encode(&words.join(" ")))
 }

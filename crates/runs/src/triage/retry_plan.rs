@@ -1,8 +1,7 @@
 //! `--confirm-failures`: after a run, each failed spec is retried in isolation on the cluster where it failed, and once
 //! on each other cluster of its target.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_ginkgo::argv::given::take_flag_values;

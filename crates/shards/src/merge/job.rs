@@ -5,12 +5,13 @@ use std::fmt;
 
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::timeline::Timeline;
+use multibeam_run_format::context::SHARD_LABEL;
 use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_text::truncate_to_bytes;
 use multibeam_text::version::ClusterVersion;
 
 use crate::record::{DivisionRecord, SHARD_JSON, ShardRecord};
-use crate::shard::{SHARD_LABEL, Shard};
+use crate::shard::Shard;
 
 const SHOWN_DIGEST_LENGTH: usize = 12;
 

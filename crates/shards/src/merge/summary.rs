@@ -4,12 +4,10 @@
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
-use multibeam_run_format::Remark;
-use multibeam_run_format::RemarkKind;
 use multibeam_run_format::expected::{ExpectedResults, ExpectedTarget};
 use multibeam_run_format::run_json::SpecsJson;
 use multibeam_run_format::summary::Interruption;
-use multibeam_run_format::{RunJson, TargetJson};
+use multibeam_run_format::{Remark, RemarkKind, RunJson, TargetJson};
 use multibeam_text::{count, join_with_and};
 
 use super::grouping::MergedTarget;

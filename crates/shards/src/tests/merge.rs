@@ -7,6 +7,7 @@ use multibeam_ginkgo::dryrun::Selection;
 use multibeam_ginkgo::report::{GoTime, SpecSummary};
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_model::outcome::Verdict;
+use multibeam_run_format::context::SHARD_LABEL;
 use multibeam_run_format::{RunJson, TargetJson};
 use proptest::prelude::*;
 use serde_json::{Value, from_value, json};
@@ -14,7 +15,7 @@ use serde_json::{Value, from_value, json};
 use crate::division::Division;
 use crate::merge::{Invocation, Job, MergedSummary, Report, group_into_targets, join_reports};
 use crate::record::{DivisionRecord, ShardRecord};
-use crate::shard::{SHARD_LABEL, Shard};
+use crate::shard::Shard;
 use crate::tests::suite::{catalog, duration, groups};
 
 /// The simulated results of one job.

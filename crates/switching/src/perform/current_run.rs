@@ -4,15 +4,15 @@
 //! that commands find the run from any working directory. The link is keyed by the API server's address, which a new
 //! cluster may reuse, so the run also records its cluster's UID.
 
-use std::fs;
-use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
 use multibeam_kubernetes::kubeconfig::resolve_context;
 use multibeam_kubernetes::{Cluster, ClusterAccess, ClusterError, Identity, Timeouts};
 use multibeam_model::status::RunStatus;
+use multibeam_reader::RunResults;
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_run_format::export::ExportMetadata;
 use multibeam_run_format::layout::RunDirectory;
@@ -22,7 +22,6 @@ use multibeam_runs::access::RunAccess;
 use multibeam_runs::conclusion::{is_run_active, wait_for_run_files};
 use multibeam_runs::export::sonobuoy_archive;
 use multibeam_runs::paste::{RunAt, format_command};
-use multibeam_runs::read::RunResults;
 use multibeam_runs::snapshots::SNAPSHOTS_DIR;
 use multibeam_runs::status;
 use multibeam_support::cache;

@@ -4,13 +4,14 @@
 use std::fs;
 use std::io::{self, Write};
 
-use multibeam_images::{default_repo_list, upstream_release};
+use multibeam_images::default_repo_list;
 use multibeam_kubernetes::{Cluster, Timeouts};
 use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
 use multibeam_support::cache;
 use multibeam_support::error::Error;
 use multibeam_support::files::{write_error, write_file};
 use multibeam_support::notice::Notices;
+use multibeam_text::release::upstream_release;
 
 use super::child_process;
 use super::child_process::{echo_and_run, echo_command, print_escaped};

@@ -2,13 +2,13 @@
 
 use std::io::Write as _;
 
-use multibeam_images::download_small_file;
-use multibeam_images::{ImageError, SuiteSource, upstream_release};
+use multibeam_images::{ImageError, SuiteSource, download_small_file};
 use multibeam_runner::suites::images::{fetch_suite, suite_source};
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_support::files::{MAX_TEXT, write_error};
 use multibeam_support::notice::Notices;
 use multibeam_text::ShownUrl;
+use multibeam_text::release::upstream_release;
 use tempfile::NamedTempFile;
 
 use crate::native::{NativeCommand, REGISTRY_ENV};

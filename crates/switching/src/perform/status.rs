@@ -8,11 +8,11 @@ use std::path::Path;
 
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
+use multibeam_reader::RunResults;
 use multibeam_run_format::export::sonobuoy::SonobuoyItem;
 use multibeam_run_format::plugins::{JOB_NODE_NAME, PluginState};
 use multibeam_run_format::status::status_from_run_json;
 use multibeam_run_format::summary::Summary;
-use multibeam_runs::read::RunResults;
 use multibeam_support::error::{Error, ErrorKind};
 use multibeam_text::sanitize_line;
 use serde::Serialize;

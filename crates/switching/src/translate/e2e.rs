@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use multibeam_ginkgo::argv::given::take_switch;
-use multibeam_images::upstream_release;
 use multibeam_runner::{DRY_RUN_FLAGS, Mode};
 use multibeam_support::error::Error;
+use multibeam_text::release::upstream_release;
 
 use super::flags::Flags;
 use crate::native::{NativeCommand, REGISTRY_ENV};

@@ -4,10 +4,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use multibeam_ginkgo::argv::quote_meta;
-use multibeam_images::upstream_release;
 use multibeam_runner::Mode;
 use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
 use multibeam_support::error::Error;
+use multibeam_text::release::upstream_release;
 
 use super::e2e::{E2eSettings, FOCUS, PARALLEL, PROVIDER, SKIP, flag_name};
 use super::flags::{Flags, invalid_value, unsupported};

@@ -1,6 +1,6 @@
 //! Builds the URL paths of the web UI. `routes.rs` serves them.
 
-use multibeam_grid::show::html::encode_url_component;
+use multibeam_text::percent_encode;
 
 /// Builds absolute URL paths for all pages.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +22,7 @@ impl PageUrls {
 
     /// The page of a run.
     pub fn run(&self, run: &str) -> String {
-        format!("{}/runs/{}", self.base, encode_url_component(run))
+        format!("{}/runs/{}", self.base, percent_encode(run))
     }
 
     /// The report of a run that has ended.
@@ -44,7 +44,7 @@ impl PageUrls {
     /// matches the spec.
     pub fn spec_log(&self, run: &str, target: usize, spec: &str) -> String {
         let spec = &spec[..spec.floor_char_boundary(1_000)];
-        format!("{}?target={target}&spec={}", self.log(run), encode_url_component(spec))
+        format!("{}?target={target}&spec={}", self.log(run), percent_encode(spec))
     }
 
     /// A file of a target.

@@ -57,7 +57,7 @@ impl LiveDocument {
 
     /// The markup of each part by its id, and the title.
     pub fn parts(self) -> BTreeMap<&'static str, String> {
-        let title = multibeam_html::escape_unprintable(&self.title()).into_owned();
+        let title = multibeam_text::escape_unprintable(&self.title()).into_owned();
         let sections = self.sections.into_iter().map(|(id, _, content)| (id, content.0));
         sections.chain([(INTRODUCTION, self.introduction.0), ("title", title)]).collect()
     }

@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use multibeam_html::{Markup, State, card, escape_unprintable, html};
+use multibeam_html::{Markup, State, card, html};
 use multibeam_runs::log::{INDENT, parse_header_state};
-use multibeam_text::{count, fit_to_width, without_colours};
+use multibeam_text::{count, escape_unprintable, fit_to_width, without_colours};
 
 use super::addresses::PageUrls;
 use super::document::{LiveDocument, NAME_WIDTH};

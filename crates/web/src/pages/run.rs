@@ -1,8 +1,8 @@
 //! The web page of one run: its targets, its failures, and the specs that run now.
 
 use multibeam_html::{
-    Column, Markup, State, card, escape_unprintable, html, log_block, short_duration, stacked_bar,
-    table, verdict_banner,
+    Column, Markup, State, card, html, log_block, short_duration, stacked_bar, table,
+    verdict_banner,
 };
 use multibeam_live_view::layout::{self, running, target};
 use multibeam_live_view::narrator::{cluster_name, resumed_suffix};
@@ -13,8 +13,7 @@ use multibeam_model::time::Timestamp;
 use multibeam_run_format::Conclusion;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT};
 use multibeam_run_format::summary::{RunState, Summary};
-use multibeam_text::{capitalize_first, to_sentence};
-use multibeam_text::{count, fit_to_width};
+use multibeam_text::{capitalize_first, count, escape_unprintable, fit_to_width, to_sentence};
 
 use super::document::NAME_WIDTH;
 use super::{LiveDocument, PageUrls, states};

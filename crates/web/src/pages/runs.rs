@@ -1,11 +1,11 @@
 //! The web page with the list of runs.
 
-use multibeam_html::{Column, Markup, badge, escape_unprintable, html, short_duration, table};
+use multibeam_html::{Column, Markup, badge, html, short_duration, table};
 use multibeam_live_view::elapsed_between;
 use multibeam_live_view::narrator::resumed_suffix;
 use multibeam_model::time::Timestamp;
 use multibeam_run_format::summary::Summary;
-use multibeam_text::count;
+use multibeam_text::{count, escape_unprintable};
 
 use super::{LiveDocument, PageUrls, states};
 

@@ -7,7 +7,8 @@ use multibeam_forecast::{
     ClusterScenario, GroupExecution as Execution, TargetForecast, TargetScenario,
     WHAT_IF_EXTRA_PROCESSES,
 };
-use multibeam_html::{Bar, BarKind, Column, Lane, Page, Row, Timeline, escape_unprintable, table};
+use multibeam_html::{Bar, BarKind, Column, Lane, Page, Row, Timeline, table};
+use multibeam_text::escape_unprintable;
 
 use super::{PlanView, UNKNOWN_TIME_TEXT};
 use crate::terminal::{count, short_duration};

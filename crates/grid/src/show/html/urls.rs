@@ -1,5 +1,7 @@
 //! Builds relative URLs from the grid to other HTML files.
 
+use multibeam_text::percent_encode;
+
 /// The relative URL from the directory `from` to the file `to`. Both are absolute paths.
 pub fn relative_url(from: &str, to: &str) -> String {
     let parts = |path: &'_ str| -> Vec<String> {
@@ -8,14 +10,7 @@ pub fn relative_url(from: &str, to: &str) -> String {
     let (from, to) = (parts(from), parts(to));
     let common_len = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
     let up = std::iter::repeat_n("..".to_owned(), from.len() - common_len);
-    up.chain(to[common_len..].iter().map(|part| encode_url_component(part)))
-        .collect::<Vec<_>>()
-        .join("/")
-}
-
-/// Percent-encodes a URL component.
-pub fn encode_url_component(text: &str) -> String {
-    multibeam_text::percent_encode(text)
+    up.chain(to[common_len..].iter().map(|part| percent_encode(part))).collect::<Vec<_>>().join("/")
 }
 
 #[cfg(test)]

@@ -2,10 +2,10 @@
 
 use multibeam_compare::show::words::{describe_explanation, describe_history};
 use multibeam_compare::{FailingSpec, FailureGroup};
-use multibeam_html::{Markup, State, badge, code_block, definition_list, escape_unprintable, html};
+use multibeam_html::{Markup, State, badge, code_block, definition_list, html};
 use multibeam_model::spec_text::collapse_white_space;
-use multibeam_text::format_byte_size;
 use multibeam_text::shell::flag_with_value;
+use multibeam_text::{escape_unprintable, format_byte_size};
 
 use super::evidence;
 use crate::causes::CauseMember;

@@ -2,9 +2,8 @@
 
 use multibeam_evidence::cause::FailureObservations;
 use multibeam_evidence::record::{EVIDENCE_FILE, Incident, Obstacle, Pod, Service};
-use multibeam_html::{Markup, definition_list, escape_unprintable, html};
-use multibeam_text::count;
-use multibeam_text::percent_encode_path;
+use multibeam_html::{Markup, definition_list, html};
+use multibeam_text::{count, escape_unprintable, percent_encode_path};
 
 use crate::evidence::FailureEvidence;
 use crate::page::formatting::format_time;

@@ -4,12 +4,11 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_evidence::record::IncidentKind;
-use multibeam_html::{
-    Bar, BarKind, IncidentMark, Lane, Markup, Row, State, Timeline, escape_unprintable, html,
-};
+use multibeam_html::{Bar, BarKind, IncidentMark, Lane, Markup, Row, State, Timeline, html};
 use multibeam_model::Timestamp;
 use multibeam_model::timeline::{Trouble, TroubleKind};
 use multibeam_run_format::run_json::{LostAttemptJson, timestamp_from_go};
+use multibeam_text::escape_unprintable;
 
 use super::plan::{self, PlannedTimes};
 use super::{TargetSession, cluster_label};

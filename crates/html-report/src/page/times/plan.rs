@@ -4,10 +4,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use multibeam_html::{Column, Markup, escape_unprintable, html, table};
+use multibeam_html::{Column, Markup, html, table};
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_model::timeline::PlannedSpan;
 use multibeam_run_format::run_json::timestamp_from_go;
+use multibeam_text::escape_unprintable;
 
 use super::{MAX_LISTED_SPECS, TargetSession, linked_name};
 use crate::input::Run;

@@ -1,10 +1,9 @@
 //! Runs one Sonobuoy plugin on one cluster: starts its pods, fetches their results and logs, and decides its verdict.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
+use std::{fs, io};
 
 use futures::future::join_all;
 use multibeam_html::short_duration;
@@ -17,9 +16,8 @@ use multibeam_run_format::layout::is_single_path_component;
 use multibeam_run_format::plugins::{
     JOB_NODE_NAME, LOGS, PARTIAL_RESULTS_DIR, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson, PodJson,
 };
-use multibeam_support::error::format_error_chain;
 use multibeam_support::notice::Notices;
-use multibeam_text::count;
+use multibeam_text::{count, format_error_chain};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 

@@ -11,12 +11,11 @@ use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_run_dir::{FinishingStep, Phase, RunDirOwner};
-use multibeam_run_format::Remark;
-use multibeam_run_format::RunJson;
 use multibeam_run_format::plugins::{
     Driver, PLUGIN_JSON_FORMAT, PluginJson, PluginState, ResultFormat, latest_time, worst_verdict,
 };
 use multibeam_run_format::run_json::TargetJson;
+use multibeam_run_format::{Remark, RunJson};
 use multibeam_runs::plugin_records::{read_all_plugin_records, write_plugin_record};
 use multibeam_runs::run_directory::enter_phase;
 use multibeam_runs::run_json::update_run_json;

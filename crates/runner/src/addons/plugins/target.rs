@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures::future::{OptionFuture, join_all};
-use multibeam_images::upstream_release;
 use multibeam_kubernetes::plugins::{
     PluginDeployment, PluginPodError, PluginRunSettings, create_namespace,
 };
@@ -22,6 +21,7 @@ use multibeam_runs::plugin_records::write_plugin_record;
 use multibeam_support::clock::now_as_go_time;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::notice::Notices;
+use multibeam_text::release::upstream_release;
 use tokio::sync::{Mutex, watch};
 
 use super::execute::PluginRun;

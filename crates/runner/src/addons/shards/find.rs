@@ -1,8 +1,7 @@
 //! Searches directories and archives for the runs of sharded CI jobs, so that their results can be merged.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::checksums::{
@@ -18,9 +17,9 @@ use multibeam_run_format::layout::{RUN_JSON, RunDirectory};
 use multibeam_shards::command::{LocatedCommandRecord, assess_commands};
 use multibeam_shards::merge::Job;
 use multibeam_shards::{MERGED_JSON, MergeRecord, SHARD_JSON, ShardRecord};
-use multibeam_support::error::format_error_chain;
 use multibeam_support::files::read_limited;
 use multibeam_support::notice::Notices;
+use multibeam_text::format_error_chain;
 
 use super::command_record::{is_command_record_name, read_command_record};
 use super::cover_profiles::StandaloneProfiles;

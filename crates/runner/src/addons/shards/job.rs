@@ -15,13 +15,12 @@ use multibeam_model::worker_options::is_worker_variable;
 use multibeam_model::{TargetId, Timestamp};
 use multibeam_reader::checksums::COMMAND_JOB_FILE;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
+use multibeam_run_format::context::SHARD_LABEL;
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_runs::expected_results::ci_pipeline_id;
 use multibeam_runs::request::RunRequest;
 use multibeam_shards::merge::Invocation;
-use multibeam_shards::{
-    DivisionRecord, FORMAT, SHARD_JSON, SHARD_LABEL, Shard, ShardRecord, TargetRecord,
-};
+use multibeam_shards::{DivisionRecord, FORMAT, SHARD_JSON, Shard, ShardRecord, TargetRecord};
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::files::{read_limited, write_creating_dirs, write_file};
 use multibeam_support::notice::Notices;

@@ -10,12 +10,11 @@ use multibeam_durations::{History, Labels, file};
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::{RunResults, own};
 use multibeam_run_dir::RunDirOwner;
-use multibeam_run_format::Remark;
-use multibeam_run_format::RunJson;
 use multibeam_run_format::expected::{ExpectedResults, MatrixScope};
 use multibeam_run_format::layout::{HTML_REPORT, RunDirectory, TIMELINE};
 use multibeam_run_format::status::status_from_run_json;
 use multibeam_run_format::triage::Triage;
+use multibeam_run_format::{Remark, RunJson};
 use multibeam_runs::history::import_spec_durations;
 use multibeam_runs::paste::RunAt;
 use multibeam_runs::report_file::write_matrix_junit;
@@ -41,8 +40,7 @@ use super::write::DURATIONS_CSV;
 use crate::run::Outcome;
 use crate::run::conflicts::certified_run_with_notes_error;
 use crate::setup::run_file::disk::PathChecks;
-use crate::setup::run_file::load::LoadedRunFile;
-use crate::setup::run_file::load::load_run_file;
+use crate::setup::run_file::load::{LoadedRunFile, load_run_file};
 
 /// The inputs and options of a merge.
 #[derive(Clone, Debug, Default)]
@@ -61,11 +59,12 @@ impl Merge {
     /// Merges the runs into a new run, and compares its failures with `known_failures`, a file that lists known
     /// failures. The known-failure files that the individual jobs used are ignored. Missing, damaged, and unrelated
     /// shards are not errors: they make the run incomplete.
-    /// With a run file, the merged run is incomplete unless it has all of the run file's targets.
+    /// With a run file, the merged run is incomplete unless it has all of the run file's targets, and `known_failures`
+    /// defaults to the file's setting.
     ///
     /// # Errors
-    /// When there is no run at all, or the files cannot be written. Also when `known_failures` is given and a job ran
-    /// in certified-conformance mode, which allows no known failures.
+    /// When there is no run at all, the run file has mistakes, or the files cannot be written. Also when
+    /// `known_failures` is given and a job ran in certified-conformance mode, which allows no known failures.
     pub fn perform(
         &self,
         run_file: Option<&Path>,

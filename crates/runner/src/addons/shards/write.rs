@@ -1,11 +1,10 @@
 //! The output step of `multibeam merge`: writes one set of reports for each target from the results of several CI jobs,
 //! and copies the jobs' other files into the merged run.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use multibeam_files::walk;
+use multibeam_files::{WalkError, walk};
 use multibeam_ginkgo::render::{ReportDialect, ReportSource, console};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_reader::checksums::{CHECKSUMS_FILE, COMMAND_JOB_FILE};
@@ -194,7 +193,7 @@ fn copy_tree(from: &Path, to: &Path, include: &dyn Fn(&str) -> bool) -> io::Resu
         !entry.is_hidden() && (entry.depth() > 1 || include(&entry.file_name().to_string_lossy()))
     });
     for entry in entries {
-        let entry = entry?;
+        let entry = entry.map_err(WalkError::from)?;
         if entry.file_type().is_file() {
             let to = to.join(entry.relative_path());
             to.parent().map_or(Ok(()), fs::create_dir_all)?;

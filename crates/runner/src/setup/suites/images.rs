@@ -5,18 +5,15 @@ use std::path::{Path, PathBuf};
 
 use multibeam_conformance::MinorRelease;
 use multibeam_images::{
-    ImageError, RegistryAccess, SuiteFetchProgress, SuiteFiles, SuiteSource, must_not_be_mirrored,
-    upstream_release,
-};
-use multibeam_images::{
-    OFFICIAL_REGISTRY, binaries_dir, conformance_image_name, conformance_image_tag,
-    fetch_current_suite, suite_image_name,
+    ImageError, OFFICIAL_REGISTRY, RegistryAccess, SuiteFetchProgress, SuiteFiles, SuiteSource,
+    binaries_dir, conformance_image_name, conformance_image_tag, fetch_current_suite,
+    must_not_be_mirrored, suite_image_name,
 };
 use multibeam_support::cache;
 use multibeam_support::error::Error;
 use multibeam_support::notice::{Notice, Notices};
-use multibeam_text::format_byte_size;
-use multibeam_text::sanitize_line;
+use multibeam_text::release::upstream_release;
+use multibeam_text::{format_byte_size, sanitize_line};
 
 use super::query::query_suite;
 use super::required;

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use multibeam_images::{MirrorTarget, SuiteSource, plan_copies, upstream_release};
+use multibeam_images::{MirrorTarget, SuiteSource, plan_copies};
 use multibeam_kubernetes::PullSecret;
 use multibeam_support::error::Error;
 use multibeam_support::files::read_text;
 use multibeam_support::notice::Notices;
+use multibeam_text::release::upstream_release;
 use multibeam_text::version::ClusterVersion;
 
 use super::conformance::conformance_images;

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_images::SuiteSource;
-use multibeam_images::fallback_patch_release;
+use multibeam_images::{SuiteSource, fallback_patch_release};
 use multibeam_support::cache;
 use multibeam_support::notice::Notices;
 use multibeam_text::version::ClusterVersion;

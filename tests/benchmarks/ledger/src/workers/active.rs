@@ -16,10 +16,9 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
 use super::{Plan, cluster};
-use crate::Outcome;
 use crate::group::{BenchmarkCa, Group, free_urls, security};
 use crate::processes::Process;
-use crate::runs;
+use crate::{Outcome, runs};
 
 /// How long to wait for the coordinator.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(120);
