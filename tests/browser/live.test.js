@@ -106,7 +106,8 @@ test('an open page finds a run again that was killed and resumed', async (t) => 
   const token = { MULTIBEAM_WEB_TOKEN: 'the-same-after-a-restart' };
   const first = here.start('run -f run.yaml --web', token);
   const way = await relay(t, await first.address());
-  await page.goto(way.address);
+  // The printed address has the variable's name in place of the token.
+  await page.goto(way.address.replace('$MULTIBEAM_WEB_TOKEN', token.MULTIBEAM_WEB_TOKEN));
   await firstRun(page).click();
   await sees(page, RUNNING, 'gate 1');
   first.child.kill('SIGKILL');
