@@ -20,7 +20,8 @@ use super::evidence::ineligibility_reason;
 use super::lists::{load_user_supplied_list, require_single_release};
 use super::releases::resolve_latest_release;
 use super::submission::{SubmissionWriter, read_checksums};
-use crate::{ProductFile, Submission, placeholder_keys, plan, unused_targets};
+use crate::plan::{Submission, placeholder_keys, plan, unused_targets};
+use crate::product_file::ProductFile;
 
 pub use super::submission::{Settings, SubmissionOutcome};
 

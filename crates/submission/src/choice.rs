@@ -12,7 +12,7 @@ use multibeam_runs::certification::{
     CertificationObstacle, covers_most_required_tests, suite_release,
 };
 
-use crate::ProductFile;
+use crate::product_file::ProductFile;
 
 /// The purpose for which a target was run. Later variants take precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -209,7 +209,8 @@ mod tests {
     /// Each run is given as a pair: whether it was certified, and whether it passed.
     #[test]
     fn exactly_one_of_several_runs_is_submitted() {
-        let file = crate::parse("", crate::EXAMPLE.as_bytes()).unwrap().file;
+        let file =
+            crate::product_file::parse("", crate::product_file::EXAMPLE.as_bytes()).unwrap().file;
         for (history, expected) in [
             (&[(true, true), (true, false)][..], 1),
             (&[(true, true), (false, true)], 0),

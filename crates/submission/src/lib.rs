@@ -35,8 +35,7 @@ pub use plan::{PlanError, Submission, example_keys, placeholder_keys, plan, unus
 pub use product_file::{
     EXAMPLE, ParsedProductFile, Product, ProductFile, is_product_file, parse, schema, schema_text,
 };
-pub use readme::ReadmeInputs;
-pub use readme::render_readme;
+pub use readme::{ReadmeInputs, render_readme};
 
 /// The files of a submission, in the order in which they are listed.
 pub const SUBMISSION_FILES: [&str; 4] = ["PRODUCT.yaml", "README.md", "e2e.log", "junit_01.xml"];

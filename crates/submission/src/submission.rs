@@ -21,9 +21,9 @@ use multibeam_support::notice::Notices;
 use super::evidence::check_urls;
 use super::lists::test_lists_for_results;
 use crate::archive::Checksums;
-use crate::{
-    ReadmeInputs, SUBMISSION_FILES, Submission, archive, product_yaml, pull_request, render_readme,
-};
+use crate::plan::Submission;
+use crate::readme::{ReadmeInputs, render_readme};
+use crate::{SUBMISSION_FILES, archive, product_yaml, pull_request};
 
 /// The directory for pull request titles and bodies. They are not part of a submission, which has exactly four files.
 const PULL_REQUESTS_DIR: &str = "pull-requests";

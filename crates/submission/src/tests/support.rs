@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::plan::{Submission, plan};
 use crate::product_file::{ProductFile, parse};
 use crate::product_yaml;
-use crate::{ReadmeInputs, render_readme};
+use crate::readme::{ReadmeInputs, render_readme};
 
 /// The example product file, with overrides for one release and one target.
 pub(crate) fn product_file() -> ProductFile {

@@ -89,7 +89,7 @@ fn only_a_suite_from_the_official_image_is_called_unmodified() {
         run["targets"][0]["suite"]["version"] = json!(version);
         let runs = [parse_run(&run)];
         let submission = &plan(&runs, &product_file(), &[]).unwrap()[0];
-        let inputs = crate::ReadmeInputs { submission, run: &runs[0], evidence };
+        let inputs = crate::readme::ReadmeInputs { submission, run: &runs[0], evidence };
         let text = crate::render_readme(&inputs, &generated.verify(), is_official);
         assert!(text.contains(expected), "{text}");
         assert_eq!(text.contains("registry.k8s.io"), expected.contains("unmodified"), "{text}");
