@@ -5,7 +5,12 @@ use multibeam_text::{count, escape_unprintable, format_byte_size};
 
 /// A preformatted block with the full text, such as a failure message.
 pub fn code_block(caption: &str, text: &str) -> Markup {
-    block(caption, &html! { (escape_unprintable(text)) })
+    block(caption, &html! { (escape_unprintable(text)) }, false)
+}
+
+/// A block with a command, and a button that copies it. Without scripts, the button is hidden.
+pub fn command_block(caption: &str, command: &str) -> Markup {
+    block(caption, &html! { (escape_unprintable(command)) }, true)
 }
 
 /// A log block that shows at most `max_bytes`, favouring the end over the start. `full_log_hint` says where the full
@@ -24,14 +29,18 @@ pub fn log_block(caption: &str, text: &str, max_bytes: usize, full_log_hint: &st
         span.cut { (format_byte_size(omitted.len() as u64)) (lines) " left out; " (escape_unprintable(full_log_hint)) }
         (escape_unprintable(&text[to..]))
     };
-    block(caption, &text)
+    block(caption, &text, false)
 }
 
-fn block(caption: &str, text: &Markup) -> Markup {
+fn block(caption: &str, text: &Markup, has_copy_button: bool) -> Markup {
     let caption = escape_unprintable(caption);
     html! {
         figure.block {
-            figcaption { (caption) }
+            figcaption {
+                (caption)
+                // The label of an `input` is not text of the page, so filters do not find it in every row.
+                @if has_copy_button { input.copy type="button" value="Copy" hidden; }
+            }
             pre tabindex="0" role="group" aria-label=(caption) { "\n" (text) }
         }
     }

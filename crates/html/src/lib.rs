@@ -9,6 +9,7 @@
 //! | [`State`], [`badge`], [`verdict_banner`] | an outcome, as a symbol and a label |
 //! | [`card()`], [`definition_list`], [`collapsible`] | one item with its details |
 //! | [`code_block`], [`log_block`] | messages and logs, truncated if too long |
+//! | [`command_block`] | a command, with a button that copies it |
 //! | [`key_figures`], [`stacked_bar`], [`bar`], [`sparkline`] | numbers |
 //! | [`filter_input`] | a search box that hides the rows that do not match |
 //! | [`Timeline`] | what ran when, on which process |
@@ -29,7 +30,7 @@ mod table;
 mod text;
 mod timeline;
 
-pub use block::{code_block, log_block};
+pub use block::{code_block, command_block, log_block};
 pub use card::{card, collapsible, definition_list};
 pub use figures::{Figure, bar, key_figures, sparkline, stacked_bar};
 pub use filter::filter_input;

@@ -6,7 +6,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use multibeam_text::escape_unprintable;
 use sha2::{Digest as _, Sha256};
 
-use crate::{filter, palette, timeline};
+use crate::{palette, timeline};
 
 const STYLE: &str = concat!(
     include_str!("style/page.css"),
@@ -14,10 +14,8 @@ const STYLE: &str = concat!(
     include_str!("style/timeline.css")
 );
 
-/// Pairs of a component's opening tag and its script. A script is included if the page contains the tag. Untrusted text
-/// cannot imitate a tag, because quotes in text are escaped.
-const SCRIPTS: [(&str, &str); 2] =
-    [("<div class=\"filter\"", filter::SCRIPT), ("<div class=\"timeline\"", timeline::SCRIPT)];
+/// The script of every page: filters, copy buttons, and links to hidden parts.
+const SCRIPT: &str = include_str!("script/page.js");
 
 /// A page that needs no other files. Its content security policy allows only its own style and scripts, by
 /// their digests; so the attributes `style` and `onclick` have no effect.
@@ -110,10 +108,11 @@ impl Page {
 
     /// Renders the HTML document.
     pub fn render(self) -> String {
-        let is_used = |tag: &str| self.sections.iter().any(|part| part.content.0.contains(tag));
-        let component_scripts =
-            SCRIPTS.iter().filter(|(tag, _)| is_used(tag)).map(|(_, script)| *script);
-        let scripts: Vec<&str> = component_scripts.chain(self.script).collect();
+        // Untrusted text cannot imitate the tag, because quotes in text are escaped.
+        let has_timeline =
+            self.sections.iter().any(|part| part.content.0.contains("<div class=\"timeline\""));
+        let scripts = [Some(SCRIPT), has_timeline.then_some(timeline::SCRIPT), self.script];
+        let scripts: Vec<&str> = scripts.into_iter().flatten().collect();
         let page = html! {
             (DOCTYPE)
             html lang="en" {
@@ -181,10 +180,7 @@ fn content_security_policy(style: &str, scripts: &[&str], allows_server_requests
     } else {
         "form-action 'none'"
     };
-    let scripts = match scripts {
-        [] => "'none'".to_owned(),
-        all => all.iter().map(|script| digest(script)).collect::<Vec<_>>().join(" "),
-    };
+    let scripts = Vec::from_iter(scripts.iter().map(|script| digest(script))).join(" ");
     format!(
         "default-src 'none'; style-src {}; script-src {scripts}; base-uri 'none'; {requests}",
         digest(style)

@@ -40,11 +40,8 @@ for (const timeline of document.querySelectorAll('.timeline')) {
     const away = (bar) => Math.max(bar.from - at, at - bar.to, 0);
     return row.bars.reduce((best, bar) => (best && away(best) <= away(bar) ? best : bar), undefined);
   };
-  const follow = () => {
-    const link = here?.bar.rect.closest('a')?.getAttribute('href');
-    if (link) location.assign(link);
-  };
-  scroll.addEventListener('pointermove', (event) => {
+  const follow = () => here?.bar.rect.closest('a')?.dispatchEvent(new MouseEvent('click', { bubbles: true }));
+  const point = (event) => {
     const chart = event.target.closest('.rows');
     if (!chart) return;
     rows ??= read();
@@ -55,8 +52,10 @@ for (const timeline of document.querySelectorAll('.timeline')) {
     const at = (event.clientX - box.left) / tenth;
     const bar = row && nearest(row, at);
     show(row, bar && Math.max(bar.from - at, at - bar.to) * tenth < 5 ? bar : undefined);
-  });
-  scroll.addEventListener('click', (event) => { if (!event.target.closest('a')) follow(); });
+  };
+  // A finger does not move before it taps.
+  for (const name of ['pointermove', 'pointerdown']) scroll.addEventListener(name, point);
+  scroll.addEventListener('click', ({ target }) => { if (target.closest('a,.rows')?.matches('.rows')) follow(); });
   scroll.setAttribute('role', 'application');
   scroll.addEventListener('keydown', (event) => {
     if (event.ctrlKey || event.altKey || event.metaKey) return;

@@ -58,12 +58,10 @@ fn the_policy_has_the_digests_of_the_style_and_scripts() {
 #[test]
 fn scripts_come_with_the_parts_that_need_them() {
     let scripts = |page: &str| page.matches("<script>").count();
-    assert_eq!(scripts(&page("<div class=\"filter\"")), 2);
-    let plain = Page::new("a").section("b", "c", html! { "<div class=\"filter\"" }).render();
-    assert_eq!(scripts(&plain), 0);
-    assert!(plain.contains("script-src 'none'"));
-    let with_script = Page::new("a").script("'use strict';").render();
-    assert_eq!(scripts(&with_script), 1);
+    assert_eq!(scripts(&page("x")), 2);
+    let plain = Page::new("a").section("b", "c", html! { "<div class=\"timeline\"" });
+    assert_eq!(scripts(&plain.clone().render()), 1);
+    assert_eq!(scripts(&plain.script("'use strict';").render()), 2);
 }
 
 #[test]

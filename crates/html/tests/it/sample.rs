@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use multibeam_html::{
     Bar, BarKind, Column, Figure, IncidentMark, Lane, Page, Row, State, Timeline, badge, bar, card,
-    code_block, collapsible, definition_list, filter_input, html, key_figures, log_block,
-    sparkline, stacked_bar, state_cell, table, verdict_banner,
+    code_block, collapsible, command_block, definition_list, filter_input, html, key_figures,
+    log_block, sparkline, stacked_bar, state_cell, table, verdict_banner,
 };
 use multibeam_text::escape_unprintable;
 
@@ -60,6 +60,7 @@ fn failures(text: &str) -> multibeam_html::Markup {
     let content = html! {
         (definition_list(&[("Fails in", html! { "calico " (badge(State::Failed, "3 times")) }), ("Nothing", html! {})]))
         (code_block("Message", &format!("Timed out after 300s.\nExpected {text}")))
+        (command_block("Run it again", &format!("multibeam run --spec '{text}'")))
         (collapsible("Its log", &log_block("Log", &lines, 2_000, "all of it is in calico/e2e.log")))
     };
     card("failure-1", State::Failed, &format!("Services should serve {text}"), &content)

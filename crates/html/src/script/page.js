@@ -1,0 +1,63 @@
+'use strict';
+{
+  // The style sheet shows the copy buttons, also those that a live page adds later.
+  document.documentElement.classList.add('scripted');
+  const copy = (button) => {
+    // `navigator.clipboard` does not exist on pages that are served without TLS.
+    getSelection().selectAllChildren(button.closest('figure').querySelector('pre'));
+    button.value = document.execCommand('copy') ? 'Copied' : 'Press Ctrl+C';
+    setTimeout(() => { button.value = 'Copy'; }, 3000);
+  };
+
+  const groupOf = (row) => row.parentElement.closest('[data-group]');
+  const textOf = (row) => {
+    const group = groupOf(row);
+    const texts = [...row.cells ?? [row], group?.querySelector('h3')].map((part) => part?.textContent);
+    return [...texts, group?.dataset.group].join('\n').toLowerCase();
+  };
+  const filters = Array.from(document.querySelectorAll('.filter'), (filter) => {
+    const [input, output] = filter.querySelectorAll('input,output');
+    const rows = Array.from(document.querySelectorAll(filter.dataset.rows));
+    // The text of thousands of rows is read once, when it is needed.
+    let texts;
+    const apply = () => {
+      texts ??= rows.map(textOf);
+      const words = input.value.toLowerCase().split(/\s+/).filter((word) => word && word !== '-');
+      const fits = (text) => words.every((word) => (word[0] === '-' ? !text.includes(word.slice(1)) : text.includes(word)));
+      rows.forEach((row, at) => { row.hidden = !fits(texts[at]); });
+      const shown = rows.filter((row) => !row.hidden);
+      const shownGroups = new Set(shown.map(groupOf));
+      for (const group of new Set(rows.map(groupOf))) if (group) group.hidden = !shownGroups.has(group);
+      // Whoever has narrowed it down so far wants to read it.
+      if (words.length && shown.length <= 10) for (const row of shown) row.closest('details')?.setAttribute('open', '');
+      output.textContent = !words.length ? '' : shown.length ? `${shown.length} of ${rows.length}` : 'no match';
+      const address = new URL(location.href);
+      if (input.value) address.searchParams.set(input.id, input.value);
+      else address.searchParams.delete(input.id);
+      // Some browsers refuse this for files.
+      try { history.replaceState(null, '', address); } catch { /* the filter works without it */ }
+    };
+    input.addEventListener('input', apply);
+    input.value = new URL(location.href).searchParams.get(input.id) ?? '';
+    if (input.value) apply();
+    filter.hidden = rows.length < 2 && !input.value;
+    return { input, apply };
+  });
+
+  // Shows what a link leads to. Where nothing is hidden, the browser scrolls, and Back keeps its position.
+  const reveal = (hash) => {
+    const target = document.getElementById(hash.slice(1));
+    if (!target?.closest('[hidden],details:not([open])')) return;
+    for (const { input, apply } of filters) if (target.closest('[hidden]')) { input.value = ''; apply(); }
+    for (let closed; (closed = target.closest('details:not([open])'));) closed.open = true;
+    target.scrollIntoView();
+  };
+  window.addEventListener('hashchange', () => reveal(location.hash));
+  document.addEventListener('click', ({ target }) => {
+    if (target.matches('.copy')) copy(target);
+    // A link to the current address causes no `hashchange`.
+    const link = target.closest('a')?.getAttribute('href');
+    if (link === location.hash) reveal(link);
+  });
+  reveal(location.hash);
+}
