@@ -299,6 +299,10 @@ impl<R: Read> Reader<'_, R> {
                     (case.failure, has_message) = (Some((state, self.message())), true);
                     self.xml.capture_failure();
                 }
+                // An export for TestGrid has moved the message.
+                "skipped" if !self.xml.attribute("reason").is_empty() => {
+                    case.skipped = Some(truncated(self.xml.attribute("reason")));
+                }
                 "skipped" => case.skipped = Some(self.message()),
                 "flakyFailure" | "flakyError" | "rerunFailure" | "rerunError" | "rerun" => {
                     case.retries = case.retries.saturating_add(1);
