@@ -11,6 +11,7 @@ use multibeam_reader::RunResults;
 use multibeam_reader::limits::MAX_BUILD_FILE_BYTES;
 use multibeam_run_format::build::ProwBuild;
 use multibeam_run_format::export::{ExportMetadata, testgrid};
+use multibeam_run_format::layout::{E2E_LOG, JUNIT};
 use multibeam_run_format::{ExportError, TargetJson};
 use multibeam_support::error::Error;
 use multibeam_support::files::{
@@ -35,13 +36,14 @@ pub fn write_testgrid_build(
     let write_bytes = |name: &str, bytes: Vec<u8>| {
         write_creating_dirs(&directory.join(name), |out| Ok(out.write_all(&bytes)?))
     };
-    for (file, destination) in testgrid::BUILD_FILE_PATHS {
-        let (mut content, _) = results.open_target_file(target, file)?;
-        write_creating_dirs(&directory.join(destination), |mut out| {
-            io::copy(&mut content, &mut out)?;
-            Ok(())
-        })?;
-    }
+    let (mut log, _) = results.open_target_file(target, E2E_LOG)?;
+    write_creating_dirs(&directory.join("build-log.txt"), |mut out| {
+        Ok(io::copy(&mut log, &mut out).map(drop)?)
+    })?;
+    let (junit, _) = results.open_target_file(target, JUNIT)?;
+    write_creating_dirs(&directory.join("artifacts").join(JUNIT), |out| {
+        Ok(testgrid::copy_junit(junit, out)?)
+    })?;
     // Written last: tools that import a build wait for this file.
     match testgrid::finished_json(metadata) {
         Ok(bytes) => write_bytes("finished.json", bytes)?,

@@ -5,17 +5,16 @@
 //! source of truth. The metadata in `finished.json` can be shown in the column headers of a grid.
 
 use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader, Read, Write};
 
 use multibeam_model::outcome::Verdict;
 use serde::Serialize;
 
 use crate::error::ExportError;
 use crate::export::metadata::ExportMetadata;
-use crate::layout::{E2E_LOG, JUNIT};
 
-/// Pairs of a result file's name and its path in the build directory.
-pub const BUILD_FILE_PATHS: [(&str, &str); 2] =
-    [(E2E_LOG, "build-log.txt"), (JUNIT, "artifacts/junit_01.xml")];
+/// How much of a JUnit file is in memory at once.
+const MAX_PIECE_BYTES: u64 = 64 << 10;
 
 /// Metadata keys that have a meaning for TestGrid. Labels must not use them.
 pub(crate) const RESERVED_KEYS: [&str; 8] =
@@ -80,6 +79,28 @@ pub fn finished_json(export: &ExportMetadata) -> Result<Vec<u8>, ExportError> {
         metadata.insert("revision".to_owned(), version.clone());
     }
     to_pretty_json(&FinishedJson { timestamp, passed, result, metadata })
+}
+
+/// Copies a target's JUnit file, and moves the message of each `<skipped>` to the attribute `reason`. TestGrid leaves a
+/// cell empty only for the bare message `skipped`. With any other, the spec counts as passed, which can close its alert.
+///
+/// # Errors
+/// When the file cannot be read, or the copy cannot be written.
+pub fn copy_junit(junit: impl Read, mut out: impl Write) -> io::Result<()> {
+    let (mut junit, mut piece, mut is_tag) = (BufReader::new(junit), Vec::new(), false);
+    // In the files of a run, every `<` begins a tag.
+    while junit.by_ref().take(MAX_PIECE_BYTES).read_until(b'<', &mut piece)? > 0 {
+        match piece.strip_prefix(b"skipped message=") {
+            Some(message) if is_tag && !message.starts_with(b"\"skipped\"") => {
+                out.write_all(b"skipped message=\"skipped\" reason=")?;
+                out.write_all(message)?;
+            }
+            _ => out.write_all(&piece)?,
+        }
+        is_tag = piece.ends_with(b"<");
+        piece.clear();
+    }
+    Ok(())
 }
 
 fn to_pretty_json(content: &impl Serialize) -> Result<Vec<u8>, ExportError> {

@@ -55,3 +55,25 @@ fn a_running_build_has_no_finished_json() {
     let running = ExportMetadata { ended: None, verdict: None, ..export_metadata() };
     assert!(matches!(testgrid::finished_json(&running), Err(ExportError::NotEnded)));
 }
+
+#[test]
+fn every_skip_has_the_message_that_testgrid_ignores_and_keeps_its_reason() {
+    let copy = |junit: &str| {
+        let mut out = Vec::new();
+        testgrid::copy_junit(junit.as_bytes(), &mut out).unwrap();
+        String::from_utf8(out).unwrap()
+    };
+    let long = format!("skipped - {}", "x".repeat(200_000));
+    for reason in ["skipped - not run: no cluster", "skipped - needs &lt;2", "pending", &long] {
+        assert_eq!(
+            copy(&format!(r#"<testcase><skipped message="{reason}"></skipped></testcase>"#)),
+            format!(
+                r#"<testcase><skipped message="skipped" reason="{reason}"></skipped></testcase>"#
+            )
+        );
+    }
+    let output = "x".repeat(64 << 10);
+    let others =
+        format!(r#"<skipped message="skipped"/><a>{}skipped message="x"</a>"#, &output[2..]);
+    assert!(copy(&others) == others);
+}
