@@ -29,8 +29,12 @@ pub async fn estimate_auto_concurrency(
     fallback_capacity: Option<Capacity>,
     notices: &Notices,
 ) -> Environment {
-    let auto_clusters =
-        || (0..).map(ClusterId).zip(&run.clusters).filter(|(_, cluster)| cluster.processes == AUTO);
+    // A rerun keeps the clusters of the targets that it leaves out.
+    let is_used = |id: &ClusterId| run.targets.iter().any(|target| target.clusters.contains(&id.0));
+    let auto_clusters = || {
+        let clusters = (0..).map(ClusterId).zip(&run.clusters);
+        clusters.filter(|(id, cluster)| cluster.processes == AUTO && is_used(id))
+    };
     let estimates = join_all(auto_clusters().map(|(_, cluster)| inspect_cluster(cluster))).await;
     let workers = auto_clusters().map(|(_, cluster)| cluster.workers).sum();
     let local_processes =

@@ -150,12 +150,13 @@ impl LoadLevel {
         if worst <= tolerance {
             return if worst < 0.5 { Self::Calm } else { Self::Busy };
         }
-        let symptom = if pod_ratio >= worst {
+        // A busy host also delays its worker's measurements, and any cluster that runs on it.
+        let symptom = if slowdown / MAX_HOST_SLOWDOWN > tolerance {
+            format!("its worker's host is overloaded (work takes {slowdown:.0} times as long)")
+        } else if pod_ratio >= api_ratio {
             format!("its pods take over {} s to start", pod_wait.as_secs())
-        } else if api_ratio >= worst {
-            format!("its API server is {:.1} s late", api_delay.as_secs_f64())
         } else {
-            format!("its worker's host is so busy that work takes {slowdown:.0} times as long")
+            format!("its API server is {:.1} s late", api_delay.as_secs_f64())
         };
         Self::Overloaded {
             symptom,

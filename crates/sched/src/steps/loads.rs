@@ -92,9 +92,8 @@ impl Run {
             && !std::mem::replace(&mut cluster.has_warned_of_overload, true)
         {
             let name = &cluster.name;
-            let message = format!(
-                "cluster {name} is overloaded, so fewer specs run at once while that lasts: {symptom}"
-            );
+            let message =
+                format!("fewer specs run at once on cluster {name} for now, because {symptom}");
             self.emit(EventKind::Warning { message });
         }
         has_changed

@@ -2,7 +2,7 @@
 
 use crate::rig::{Rig, parallel, serial};
 use multibeam_model::ClusterId;
-use multibeam_model::load::{Capacity, HostId};
+use multibeam_model::load::{Capacity, HostId, Load};
 use multibeam_model::plan::{BuiltInLimit, GroupPlan};
 use multibeam_model::remark::ClusterFinding;
 use multibeam_model::run::{Concurrency, Limits, TagLimit};
@@ -199,6 +199,21 @@ fn an_overloaded_host_gives_one_warning() {
             rig.slow_pods("b", secs);
         }
         assert_eq!(rig.warnings.len(), expected, "{:?}", rig.warnings);
+    }
+}
+
+#[test]
+fn a_warning_blames_a_busy_host_and_not_its_cluster() {
+    for (host_slowdown, cause) in
+        [(100, "its pods take"), (2000, "its worker's host is overloaded")]
+    {
+        let mut rig = Rig::new(&[&[0]], 1);
+        rig.worker("w", 0, 2);
+        rig.plan(0, (0..9).map(|id| parallel(id, 9)).collect());
+        let pod_wait = std::time::Duration::from_secs(300);
+        rig.load_for_a_minute("w", Load { host_slowdown, pod_wait, ..Load::ASSUMED });
+        let (effect, reason) = rig.warnings[0].split_once(", because ").unwrap();
+        assert!(!effect.contains("overloaded") && reason.starts_with(cause), "{:?}", rig.warnings);
     }
 }
 

@@ -232,7 +232,13 @@ impl Rig {
 
     /// Simulates a minute in which pods take `secs` seconds to start.
     pub(crate) fn slow_pods(&mut self, worker: &str, secs: u64) {
-        let load = Load { pod_wait: Duration::from_secs(secs), ..Load::ASSUMED };
+        self.load_for_a_minute(
+            worker,
+            Load { pod_wait: Duration::from_secs(secs), ..Load::ASSUMED },
+        );
+    }
+
+    pub(crate) fn load_for_a_minute(&mut self, worker: &str, load: Load) {
         let mut out = Vec::new();
         for _ in 0..12 {
             self.now = self.now + Duration::from_secs(5);

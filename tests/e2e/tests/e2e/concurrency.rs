@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use multibeam_e2e::{RunFile, Scratch, suites, trace};
 use serde_json::json;
 
+use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::Lab;
 
 #[test]
@@ -50,6 +51,17 @@ fn slow_auto_reports_its_initial_concurrency_and_runs_everything() {
     assert!(results.report("t").suite_succeeded);
     let executions = trace::executions(&scratch.trace("a"));
     trace::assert_serial_alone("a", &executions);
+}
+
+#[test]
+fn slow_a_rerun_estimates_the_concurrency_only_of_the_clusters_that_it_uses() {
+    let suite = GeneratedSuite::new(&[it("breaks", &["fail-in=t"])]);
+    suite.run_file(|file| {
+        file.set(&["defaults", "processes"], "auto").target("t", &["a"]).target("u", &["b"])
+    });
+    assert!(suite.output("run -f run.yaml", 1).contains("b: starting with"));
+    let rerun = suite.output(&format!("run --rerun-failed {}", suite.results().run()), 1);
+    assert!(rerun.contains("a: starting with") && !rerun.contains("b: starting with"), "{rerun}");
 }
 
 #[test]
