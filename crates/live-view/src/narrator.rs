@@ -371,6 +371,16 @@ pub fn queue_wait_text(status: &RunStatus) -> Option<String> {
     Some(format!("queued: waits for run {behind}, which also needs cluster {cluster}"))
 }
 
+/// Describes what a run is waiting for between its last spec and its verdict.
+pub fn ending_activity(status: &RunStatus) -> Option<&'static str> {
+    let mut open = status.targets.iter().filter(|target| target.verdict.is_none()).peekable();
+    let is_ending = open.peek().is_some()
+        && open.all(|target| {
+            target.prepared && SpecResultCounts::from_live_status(target).not_run == 0
+        });
+    is_ending.then_some("waiting for the suite's teardown, and for any evidence of failures")
+}
+
 /// Describes how long a worker has been unresponsive, and when it times out.
 pub(crate) fn describe_unresponsiveness(silence: &UnresponsivePeriod, now: Timestamp) -> String {
     let (since, until) = (elapsed_between(silence.since, now), elapsed_between(now, silence.until));

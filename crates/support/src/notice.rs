@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Display};
 use std::sync::Arc;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use multibeam_kubernetes::Diagnosis;
@@ -14,6 +16,10 @@ const PROGRESS_DELAY: Duration = Duration::from_millis(800);
 /// How often progress is reported.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
+/// When slow work is first named in a [`Notice::Step`], and how often that is repeated.
+const STEP_DELAY: Duration = Duration::from_secs(5);
+const STEP_INTERVAL: Duration = Duration::from_secs(30);
+
 /// A message for the user. Texts may quote a server or a suite, including control characters.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -24,7 +30,7 @@ pub enum Notice<'a> {
     Note(&'a str),
     /// A warning about a likely problem.
     Warning(&'a str),
-    /// The start or the end of slow work, for callers that cannot show live progress.
+    /// The start, the continuation, or the end of slow work, for callers that cannot show live progress.
     Step(&'a str),
     /// The progress of slow work. It replaces the previous progress message.
     Progress(&'a str),
@@ -45,7 +51,7 @@ pub enum Notice<'a> {
 pub struct Notices(Arc<dyn Fn(Notice<'_>) + Send + Sync>);
 
 impl Notices {
-    /// Calls `callback` with each notice, immediately and on the thread that does the work.
+    /// Calls `callback` with each notice, immediately and on any thread.
     pub fn new(callback: impl Fn(Notice<'_>) + Send + Sync + 'static) -> Self {
         Self(Arc::new(callback))
     }
@@ -83,20 +89,53 @@ impl Notices {
         error.mark_announced()
     }
 
-    /// Awaits `work`. If it is slow, sends progress messages with `activity` and the elapsed time.
+    /// Awaits `work` as a [`Self::slow_step`].
     pub async fn with_progress<T>(&self, activity: &str, work: impl Future<Output = T>) -> T {
-        let (started, mut ticks) = (Instant::now(), tokio::time::interval(PROGRESS_INTERVAL));
-        tokio::pin!(work);
-        let result = loop {
-            tokio::select! {
-                result = &mut work => break result,
-                _ = ticks.tick() => if started.elapsed() >= PROGRESS_DELAY {
-                    self.send(Notice::Progress(&format!("{activity} … {}s", started.elapsed().as_secs())));
-                },
+        let _step = self.slow_step(activity);
+        work.await
+    }
+
+    /// Begins work that may be slow. If it is, notices name `activity` and the elapsed time, until the result is
+    /// dropped. They come from another thread, so the work may block.
+    pub fn slow_step(&self, activity: &str) -> SlowStep {
+        let (notices, activity, started) = (self.clone(), activity.to_owned(), Instant::now());
+        let (end, ended) = mpsc::channel();
+        let ticks = std::iter::from_fn(move || {
+            let goes_on = ended.recv_timeout(PROGRESS_INTERVAL) == Err(RecvTimeoutError::Timeout);
+            goes_on.then(|| started.elapsed())
+        });
+        let thread = thread::Builder::new().spawn(move || notices.narrate(&activity, ticks));
+        SlowStep { end, thread: thread.ok() }
+    }
+
+    /// Sends the notices of work that is still going on after each of the times in `ticks`.
+    fn narrate(&self, activity: &str, ticks: impl Iterator<Item = Duration>) {
+        let mut next_step = STEP_DELAY;
+        for elapsed in ticks.filter(|elapsed| *elapsed >= PROGRESS_DELAY) {
+            let text = format!("{activity} … {}s", elapsed.as_secs());
+            self.send(Notice::Progress(&text));
+            if elapsed >= next_step {
+                next_step = elapsed + STEP_INTERVAL;
+                self.step(text);
             }
-        };
+        }
         self.send(Notice::ProgressEnded);
-        result
+    }
+}
+
+/// Work that is going on. See [`Notices::slow_step`].
+#[derive(Debug)]
+#[must_use]
+pub struct SlowStep {
+    end: mpsc::Sender<()>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Drop for SlowStep {
+    fn drop(&mut self) {
+        let _ = self.end.send(());
+        // No notice may come after the output of the next step.
+        let _ = self.thread.take().map(JoinHandle::join);
     }
 }
 
@@ -109,5 +148,35 @@ impl Default for Notices {
 impl fmt::Debug for Notices {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Notices")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_log_names_slow_work_after_a_few_seconds_and_then_now_and_then() {
+        let (sender, steps) = mpsc::channel();
+        let notices = Notices::new(move |notice| {
+            if let Notice::Step(text) = notice {
+                sender.send(text.to_owned()).unwrap();
+            }
+        });
+        notices.narrate("quick", (0..5).map(Duration::from_secs));
+        notices.narrate("slow", (0..82).map(Duration::from_secs));
+        assert_eq!(Vec::from_iter(steps.try_iter()), ["slow … 5s", "slow … 35s", "slow … 65s"]);
+    }
+
+    #[test]
+    fn work_that_blocks_its_thread_has_progress_until_it_ends() {
+        let (sender, has_ended) = mpsc::channel();
+        let notices = Notices::new(move |notice| {
+            sender.send(matches!(notice, Notice::ProgressEnded)).unwrap();
+        });
+        let step = notices.slow_step("blocking");
+        assert_eq!(has_ended.recv(), Ok(false));
+        drop(step);
+        assert_eq!(has_ended.try_iter().last(), Some(true));
     }
 }

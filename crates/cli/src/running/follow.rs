@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use multibeam_files::{BROKEN_PIPE_EXIT_STATUS, output};
 use multibeam_html::short_duration;
+use multibeam_live_view::narrator::ending_activity;
 use multibeam_model::status::RunStatus;
 use multibeam_rt::drain::SignalDebouncer;
 use multibeam_runner::{Control, Event, Handle};
+use multibeam_support::notice::{Notice, Notices};
 use procfs::process::Process;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -124,8 +126,19 @@ async fn event_loop<T>(
     let mut canceller = Canceller::new(control.clone());
     let mut tick = tokio::time::interval(REDRAW_INTERVAL);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    // While the view is open, only the view may print.
+    let (step_sender, mut steps) = tokio::sync::mpsc::unbounded_channel();
+    let view_notices = Notices::new(move |notice| {
+        if let Notice::Step(text) = notice {
+            let _ = step_sender.send(text.to_owned());
+        }
+    });
+    let mut ending = None;
     loop {
+        let activity = ending_activity(handle.status()).filter(|_| !is_stopping && !has_ended);
+        ending = activity.map(|text| ending.take().unwrap_or_else(|| view_notices.slow_step(text)));
         let draw_result = tokio::select! {
+            Some(text) = steps.recv() => view.note(&text),
             event = handle.next_event() => match event {
                 None => return Ok(ViewExit::RunEnded),
                 Some(Event::Starting { resume: resume_command }) => {

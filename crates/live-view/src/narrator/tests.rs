@@ -49,3 +49,14 @@ fn interrupted_processes_get_no_note_during_a_stop() {
     narrator.stopping = true;
     assert_eq!(narrator.notes_for(&status, &event), []);
 }
+
+#[test]
+fn a_run_is_ending_from_its_last_spec_to_its_verdict() {
+    let mut script = ScriptedRun::new(&[("t", &["a"])]);
+    let is_ending = |script: &ScriptedRun| ending_activity(&script.status()).is_some();
+    assert!(!is_ending(&script));
+    assert!(!is_ending(script.prepared(0, 2, 0, 1).session(1, 0, 0, 1).pass(1, 1)));
+    assert!(is_ending(script.pass(1, 1)));
+    let end = EventKind::TargetEnded { target: TargetId(0), verdict: Verdict::Passed, cause: None };
+    assert!(!is_ending(script.push_event(end)));
+}

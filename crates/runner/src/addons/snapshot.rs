@@ -135,6 +135,7 @@ pub(crate) async fn take_planned_snapshots(
     let _ = fs::remove_dir_all(&directory);
     let stop = stop.shared();
     let snapshots = clusters.iter().map(|spec| async {
+        let preparing = notices.slow_step(&format!("preparing the snapshot of {}", spec.name));
         let cluster = open_cluster(&*spec).await.or_fail(ErrorKind::Environment)?;
         let cluster = cluster.for_worker(&summary.run, "snapshot");
         // An earlier attempt may have been killed while it read journals.
@@ -143,6 +144,7 @@ pub(crate) async fn take_planned_snapshots(
         }
         let settings = snapshot_settings(&journals, &cluster, since, repo_list.as_deref()).await;
         let settings = SnapshotSettings { redactor: redactor.clone(), ..settings };
+        drop(preparing);
         snapshot_cluster(&cluster, &directory.join(&spec.name), &settings, stop.clone(), notices)
             .await
     });

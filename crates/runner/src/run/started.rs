@@ -77,6 +77,7 @@ pub(super) async fn collect_results(
         }
     };
     enter_phase(&dir_lock, FinishingStep::Reports.into());
+    let writing = notices.slow_step("writing the result files");
     timeline::fetch(&client, &path).await;
     let summary_result = started.unless_service_fails(started.await_disk_work(reports));
     let summary_result = summary_result.await.flatten().map_err(|error| {
@@ -102,6 +103,7 @@ pub(super) async fn collect_results(
     if started.embedded.is_none() {
         files::fetch_worker_files(&client, &summary, &path, notices).await;
     }
+    drop(writing);
     let spool = std::mem::take(&mut started.audit_spool);
     spool.close(status.verdict.is_some(), caller.control.next_request(), notices).await;
     multibeam_runs::coverage::collect::collect_api_coverage(&path, notices);
@@ -113,6 +115,7 @@ pub(super) async fn collect_results(
         notices,
     )
     .await;
+    let _step = notices.slow_step("copying the reports");
     let reports = run.request.options.report_destination();
     let report_copy_result =
         reports.map_or(Ok(()), |report_dir| report_dir.copy_reports(&started.directory, &summary));

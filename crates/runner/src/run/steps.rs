@@ -258,8 +258,9 @@ async fn run_in_this_process(
         if suite_result.is_ok() {
             enter_phase(dir_lock, FinishingStep::CleanUp.into());
         }
-        let shutdown_result =
-            OptionFuture::from(embedded.map(|services| services.shutdown(locked_run))).await;
+        let shutdown = OptionFuture::from(embedded.map(|services| services.shutdown(locked_run)));
+        let activity = "stopping the workers, and cleaning up in the clusters";
+        let shutdown_result = run.notices.with_progress(activity, shutdown).await;
         // If both the suite and the shutdown fail, the error includes both messages. The exception is a user
         // interrupting the wait for a stalled disk: that fails both steps, but is reported once.
         let is_duplicate = |shutdown_result: &Result<(), Error>| {
@@ -458,6 +459,7 @@ async fn run_plugins(
 fn add_html_report(run: &ResolvedRun, ended: EndedRun) -> Result<Outcome, Error> {
     let EndedRun { dir_lock, status, summary, report_copy_result } = ended;
     let directory = dir_lock.directory().clone();
+    let _step = run.notices.slow_step("writing the HTML report");
     let html_report = page::write_report_and_checksums(
         &dir_lock,
         directory.results(),

@@ -43,6 +43,7 @@ pub(super) async fn classify_failures(
     control: &Control,
 ) -> Result<(), Error> {
     let (criteria, dir_lock) = (&run.request.triage_criteria, &ended.dir_lock);
+    let _step = run.notices.slow_step("checking the results");
     enter_phase(dir_lock, FinishingStep::Conclusion.into());
     // Another command may have requested the files just as the suite finished. Delete any checksums from that write,
     // because the files are about to change.
@@ -168,6 +169,7 @@ pub(super) async fn confirm_failures(
             dir_lock
         };
         triage_file::write_triage(&dir_lock, &results.summary, triage)?;
+        let _step = notices.slow_step("writing the HTML report");
         page::write_report_and_checksums(
             &dir_lock,
             directory.results(),

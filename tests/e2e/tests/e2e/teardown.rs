@@ -252,3 +252,13 @@ fn the_report_of_an_earlier_run_does_not_outlive_a_new_one() {
     suite.output("run -f run.yaml", 3);
     assert!(!old.exists() && other.exists());
 }
+
+#[test]
+fn slow_a_run_says_what_it_waits_for_after_its_last_spec() {
+    let suite = GeneratedSuite::new(&[node("AfterSuite", &["pause"]), it("is quick", &["pass"])]);
+    suite.run_file(local_target);
+    let run = Program::start(suite.command(RUN));
+    run.wait_for_text("waiting for the suite's teardown");
+    suite.unpause();
+    let _ = run.wait().expect(0);
+}
