@@ -35,7 +35,7 @@
       if (input.value) address.searchParams.set(input.id, input.value);
       else address.searchParams.delete(input.id);
       // Some browsers refuse this for files.
-      try { history.replaceState(null, '', address); } catch { /* the filter works without it */ }
+      try { history.replaceState(history.state, '', address); } catch { /* the filter works without it */ }
     };
     input.addEventListener('input', apply);
     input.value = new URL(location.href).searchParams.get(input.id) ?? '';
