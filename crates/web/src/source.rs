@@ -299,7 +299,7 @@ pub(super) async fn open_log(
     until_now: bool,
 ) -> Result<(LogTail, Streaming<FollowResponse>), Error> {
     let targets = fetch_summary(results, run).await?.targets.into_iter().map(|target| target.name);
-    let LogPageFilter { target, spec } = log_filter.clone();
+    let LogPageFilter { target, spec, .. } = log_filter.clone();
     let request = FollowRequest { run: run.to_owned(), target, spec, until_now };
     let lines = results.clone().follow(request).await?.into_inner();
     Ok((LogTail::new(run, targets.collect(), log_filter), lines))
