@@ -4,7 +4,6 @@ use std::error::Error;
 use std::process::ExitCode;
 use std::{fmt, io};
 
-use axum::response::{IntoResponse, Response};
 use multibeam_conformance::input::InputError;
 use multibeam_coverage::StoreError;
 use multibeam_images::ImageError;
@@ -177,18 +176,6 @@ impl fmt::Display for CliError {
     }
 }
 
-/// The error as a web page.
-impl IntoResponse for CliError {
-    fn into_response(self) -> Response {
-        let kind = if self.exit_status() == Exit::INPUT {
-            ErrorKind::Input
-        } else {
-            ErrorKind::Environment
-        };
-        multibeam_web::error_page(kind, &self.to_string().replacen("error: ", "", 1))
-    }
-}
-
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { context, message, hints, .. } = self;
@@ -297,15 +284,6 @@ mod tests {
             combine_results::<()>(Err(input_error()), Ok(())).unwrap_err().exit_status(),
             Exit::INPUT
         );
-    }
-
-    #[tokio::test]
-    async fn an_error_renders_as_a_web_page() {
-        assert_eq!(CliError::environment("full").into_response().status(), 503);
-        let response = CliError::input("no run <b>").into_response();
-        assert_eq!(response.status(), 404);
-        let page = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
-        assert!(String::from_utf8_lossy(&page).contains(">\nno run &lt;b&gt;"));
     }
 
     #[test]

@@ -16,6 +16,5 @@ mod source;
 mod updates;
 mod website;
 
-pub use response::error_page;
 pub use server::{WebServer, serve_during};
 pub use source::WebDataSource;

@@ -2,11 +2,12 @@
 
 use std::str::FromStr;
 
+use axum::extract::State;
 use axum::response::{Html, IntoResponse, Response};
 use http::{HeaderValue, StatusCode, Uri};
 use multibeam_support::error::{Error, ErrorKind};
 
-use crate::pages::error_html;
+use crate::pages::{PageUrls, error_html, with_menu};
 
 /// Sent with every response. The rest of the content security policy is in each page's HTML.
 const SECURITY_HEADERS: [(&str, &str); 4] = [
@@ -18,7 +19,7 @@ const SECURITY_HEADERS: [(&str, &str); 4] = [
 
 pub(super) type HandlerResult = Result<Response, HandlerError>;
 
-/// An error that renders as an HTML page.
+/// The failure of a request: 404 for invalid input, otherwise 503.
 pub(super) struct HandlerError(Error);
 
 impl<E: Into<Error>> From<E> for HandlerError {
@@ -29,24 +30,39 @@ impl<E: Into<Error>> From<E> for HandlerError {
 
 impl IntoResponse for HandlerError {
     fn into_response(self) -> Response {
-        error_page(self.0.kind(), &self.0.to_string())
+        let status = match self.0.kind() {
+            ErrorKind::Input => StatusCode::NOT_FOUND,
+            _ => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        (status, self.0.to_string()).into_response()
     }
 }
 
-/// The response to a failed request: 404 for invalid input, otherwise 503 with an automatic reload.
-pub fn error_page(kind: ErrorKind, reason: &str) -> Response {
-    let text = |headline| Html(error_html(headline, reason));
-    if kind == ErrorKind::Input {
-        return (StatusCode::NOT_FOUND, text("There is nothing to show here.")).into_response();
-    }
-    let text = text("This page cannot be shown at the moment. Trying again.");
-    (StatusCode::SERVICE_UNAVAILABLE, [(http::header::REFRESH, "5")], text).into_response()
+/// Turns the text of a failed request, from a handler or from the router, into a page with the menu. After a failure
+/// of the server, the page reloads itself.
+pub(super) async fn with_error_page(State(urls): State<PageUrls>, response: Response) -> Response {
+    let status = response.status();
+    let headline = match status.as_u16() {
+        ..400 => return response,
+        400..500 => "There is nothing to show here.",
+        _ => "This page cannot be shown at the moment. Trying again.",
+    };
+    let reason = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap_or_default();
+    let reason = if reason.is_empty() {
+        status.to_string()
+    } else {
+        String::from_utf8_lossy(&reason).into_owned()
+    };
+    let page = with_menu(&error_html(headline, &reason), &urls, None);
+    let refresh = status.is_server_error().then_some([(http::header::REFRESH, "5")]);
+    (status, refresh, Html(page)).into_response()
 }
 
 pub(super) fn html_response(text: String) -> Response {
     Html(text).into_response()
 }
 
+/// This page has no menu, because its links would give the token away.
 pub(super) fn forbidden(reason: &str) -> Response {
     (StatusCode::FORBIDDEN, Html(error_html("Access is denied.", reason))).into_response()
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::{Path, Request, State};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::{Next, from_fn_with_state, map_response_with_state};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
@@ -15,7 +15,8 @@ use multibeam_support::error::Error;
 
 use super::access::{AuthMethod, AuthenticatedUser};
 use super::response::{
-    HandlerError, HandlerResult, forbidden, html_response, query_value, with_security_headers,
+    HandlerError, HandlerResult, forbidden, html_response, query_value, with_error_page,
+    with_security_headers,
 };
 use super::updates::LivePage;
 use super::website::Website;
@@ -48,6 +49,7 @@ pub(super) fn router(website: Arc<Website>, auth: AuthMethod) -> Router {
         .filter(|(path, _)| !path.is_empty())
         .fold(Router::new(), |router, (path, route)| router.route(&path, route))
         .fallback(async || HandlerError::from(Error::input("there is no page at this address")))
+        .layer(map_response_with_state(website.urls.clone(), with_error_page))
         .layer(from_fn_with_state(auth, authorize))
         .with_state(website)
 }
@@ -99,8 +101,11 @@ async fn log(
     uri: Uri,
     headers: HeaderMap,
 ) -> HandlerResult {
-    let filter =
-        LogPageFilter { target: query_value(&uri, "target")?, spec: query_value(&uri, "spec")? };
+    let filter = LogPageFilter {
+        target: query_value(&uri, "target")?,
+        spec: query_value(&uri, "spec")?,
+        words: query_value(&uri, "find")?,
+    };
     updates::respond(website, &headers, LivePage::Log(url.run, filter)).await
 }
 

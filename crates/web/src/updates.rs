@@ -97,7 +97,10 @@ async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<LiveDo
             Ok(run::document(&summary, now(), &website.urls))
         }
         LivePage::Log(id, filter) => {
-            Ok(read_current_log(website, id, filter).await?.document(&website.urls))
+            // A spec that finishes in between is then in the log.
+            let summary = website.source.summary(id).await?;
+            let log = read_current_log(website, id, filter).await?;
+            Ok(log.document(&summary, website.source.run_location(), &website.urls))
         }
     }
 }
@@ -167,12 +170,14 @@ impl Watcher {
         run: &str,
         filter: &LogPageFilter,
     ) -> Result<LiveDocument, Error> {
+        let summary = self.website.source.summary(run).await?;
         let log = match &mut self.log {
             Some(log) => log,
             None => self
                 .log
                 .insert(LogFollower::new(read_current_log(&self.website, run, filter).await?)),
         };
-        Ok(log.advance(&self.website, run, filter).await?.document(&self.website.urls))
+        let log = log.advance(&self.website, run, filter).await?;
+        Ok(log.document(&summary, self.website.source.run_location(), &self.website.urls))
     }
 }

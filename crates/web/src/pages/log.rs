@@ -2,8 +2,12 @@
 
 use std::collections::VecDeque;
 
-use multibeam_html::{Markup, State, card, html};
+use multibeam_html::{Markup, State, card, command_block, html};
+use multibeam_live_view::narrator::cluster_name;
+use multibeam_model::spec_id::{NameSource, SpecList};
+use multibeam_run_format::summary::Summary;
 use multibeam_runs::log::{INDENT, parse_header_state};
+use multibeam_runs::paste::{RunAt, format_command};
 use multibeam_text::{count, escape_unprintable, fit_to_width, without_colours};
 
 use super::addresses::PageUrls;
@@ -13,7 +17,7 @@ use super::states;
 /// How many specs are shown.
 pub const MAX_SPECS: usize = 20;
 
-/// The output limits per spec: by default, and when the log is filtered by spec name.
+/// The output limits per spec: by default, and when the log is searched.
 const DEFAULT_OUTPUT_BYTES: usize = 8 << 10;
 const FILTERED_OUTPUT_BYTES: usize = 128 << 10;
 
@@ -22,8 +26,26 @@ const FILTERED_OUTPUT_BYTES: usize = 128 << 10;
 pub struct LogPageFilter {
     /// Only this target, by its index.
     pub target: Option<u32>,
-    /// Only specs with this in their names.
+    /// Only the specs that this name refers to, as for `logs --spec`. Links to a spec's log use it.
     pub spec: Option<String>,
+    /// What was typed into the search box.
+    pub words: Option<String>,
+}
+
+impl LogPageFilter {
+    fn is_search(&self) -> bool {
+        self.spec.is_some() || self.words.is_some()
+    }
+
+    /// Whether a card has the words, by the rules of [`multibeam_html::filter_input`].
+    fn matches(&self, header: &str, output: &str) -> bool {
+        let Some(words) = &self.words else { return true };
+        let text = format!("{header}\n{output}").to_lowercase();
+        words.to_lowercase().split_whitespace().all(|word| match word.strip_prefix('-') {
+            Some(excluded) => excluded.is_empty() || !text.contains(excluded),
+            None => text.contains(word),
+        })
+    }
 }
 
 /// The last specs of a log. Its size is bounded, except that the newest spec's output is kept in full.
@@ -34,6 +56,8 @@ pub(crate) struct LogTail {
     filter: LogPageFilter,
     /// The total number of specs in the log.
     spec_count: usize,
+    /// How many specs before `newest` match the search.
+    earlier_count: usize,
     /// The first line and the output of the newest spec. More lines may follow.
     newest: Option<(String, String)>,
     /// The rendered cards of the specs before `newest`, the most recent first.
@@ -48,6 +72,7 @@ impl LogTail {
             targets,
             filter,
             spec_count: 0,
+            earlier_count: 0,
             newest: None,
             earlier: VecDeque::new(),
         }
@@ -62,7 +87,8 @@ impl LogTail {
             }
             if let Some(card) = self.newest_card() {
                 self.earlier.push_front(card);
-                self.earlier.truncate(MAX_SPECS - 1);
+                self.earlier.truncate(MAX_SPECS);
+                self.earlier_count += 1;
             }
             self.spec_count += 1;
             self.newest = Some((line, String::new()));
@@ -75,16 +101,25 @@ impl LogTail {
     }
 
     /// Renders the log page. It has no status for the browser tab (`news`), and always keeps updating.
-    pub(crate) fn document(&self, urls: &PageUrls) -> LiveDocument {
+    pub(crate) fn document(
+        &self,
+        summary: &Summary<'_>,
+        at: RunAt<'_>,
+        urls: &PageUrls,
+    ) -> LiveDocument {
+        let (running, newest) = (self.running_cards(summary, at), self.newest_card());
         let specs = html! {
             p.muted {
-                @match self.spec_count {
-                    0 => "Nothing yet. Specs appear here when they finish.",
-                    total @ 1..=MAX_SPECS => { (count(total, "spec")) ", the newest first." },
-                    total => { "The newest " (MAX_SPECS) " of " (total) " specs. Search for the others by name." },
+                @match self.earlier_count + usize::from(newest.is_some()) {
+                    0 if !running.is_empty() => "The output of a spec appears here when it finishes.",
+                    0 if self.filter.is_search() => "no match",
+                    0 if summary.state.is_under_way() => "Nothing yet. Specs appear here when they finish.",
+                    0 => "No spec has finished.",
+                    total @ 1..=MAX_SPECS => { (count(total, "finished spec")) ", the newest first." },
+                    total => { "The newest " (MAX_SPECS) " of " (total) " finished specs. Search for the others." },
                 }
             }
-            @for card in self.newest_card().iter().chain(&self.earlier) { (card) }
+            @for card in running.iter().chain(newest.iter().chain(&self.earlier).take(MAX_SPECS)) { (card) }
         };
         LiveDocument {
             heading: format!("Log of run {}", self.run),
@@ -98,7 +133,11 @@ impl LogTail {
     fn search_form(&self, urls: &PageUrls) -> Markup {
         html! {
             form.actions role="search" action=(urls.log(&self.run)) {
-                label { "Spec" input name="spec" type="search" size="40" value=[&self.filter.spec]; }
+                label {
+                    "Specs with"
+                    input name="find" type="search" size="40" value=[self.filter.words.as_ref().or(self.filter.spec.as_ref())]
+                        title="All words must match. Prefix a word with - to exclude it.";
+                }
                 label {
                     "Target"
                     select name="target" {
@@ -114,11 +153,41 @@ impl LogTail {
         }
     }
 
+    /// The running specs that a search finds. They are not asked for their output, because Ginkgo would add each answer
+    /// to the spec's log.
+    fn running_cards(&self, summary: &Summary<'_>, at: RunAt<'_>) -> Vec<Markup> {
+        let (status, filter) = (&*summary.status, &self.filter);
+        let sessions = status.sessions.values().filter(|session| {
+            filter.is_search()
+                && summary.state.is_under_way()
+                && filter.target.is_none_or(|target| target == session.target.0)
+        });
+        let specs =
+            sessions.flat_map(|session| session.running.iter().map(move |spec| (session, spec)));
+        let cards = specs.filter_map(|(session, spec)| {
+            let header = format!("[{}] running {}", status.target_name(session.target), spec.spec);
+            let place = format!("on cluster {}", cluster_name(status, session.cluster));
+            let is_named = filter.spec.as_ref().is_none_or(|name| {
+                !SpecList::from_iter([spec.spec.as_str()])
+                    .resolve(name, NameSource::User)
+                    .is_empty()
+            });
+            (is_named && filter.matches(&header, &place)).then(|| {
+                let command = format_command(&["logs", &self.run, "--spec", &spec.spec], at);
+                let content = html! { p { (escape_unprintable(&place)) } (command_block("For its output so far", &command)) };
+                let id = format!("running-{}", spec.process);
+                card(&id, State::Running, &fit_to_width(&header, NAME_WIDTH), &content)
+            })
+        });
+        cards.take(MAX_SPECS).collect()
+    }
+
     fn newest_card(&self) -> Option<Markup> {
-        let (header, output) = self.newest.as_ref()?;
+        let (header, output) =
+            self.newest.as_ref().filter(|(header, output)| self.filter.matches(header, output))?;
         let state = self.targets.iter().find_map(|target| parse_header_state(header, target));
         let max_bytes =
-            if self.filter.spec.is_some() { FILTERED_OUTPUT_BYTES } else { DEFAULT_OUTPUT_BYTES };
+            if self.filter.is_search() { FILTERED_OUTPUT_BYTES } else { DEFAULT_OUTPUT_BYTES };
         let truncation_hint = "`multibeam logs --spec NAME` prints all of it";
         let content = html! { @if !output.is_empty() { (multibeam_html::log_block("Output", output, max_bytes, truncation_hint)) } };
         let state = state.map_or(State::Missing, states::of_spec);

@@ -36,7 +36,9 @@ pub(crate) fn document(runs: &[Summary<'_>], now: Timestamp, urls: &PageUrls) ->
         columns.push(Column::Text("Name"));
         match runs.len() {
             0 => html! { p.muted { (empty_text) } },
-            n => table(&format!("{}, the newest first", count(n, noun)), &columns, &rows),
+            n => {
+                html! { div.runs { (table(&format!("{}, the newest first", count(n, noun)), &columns, &rows)) } }
+            }
         }
     };
     LiveDocument {

@@ -3,12 +3,18 @@ use std::borrow::Cow;
 use multibeam_live_view::fixture::{ScriptedRun, at, busy_run};
 use multibeam_model::outcome::SpecState;
 use multibeam_run_format::summary::{RunState, Summary};
+use multibeam_runs::paste::RunAt;
 
 use super::log::{LogPageFilter, LogTail, MAX_SPECS};
 use super::{PageUrls, run, runs};
 
 fn live(script: &ScriptedRun) -> Summary<'static> {
     Summary::from_live_status(Cow::Owned(script.status()))
+}
+
+fn log_html(tail: &LogTail, state: RunState) -> String {
+    let (summary, at) = (Summary { state, ..live(&busy_run()) }, RunAt::Here("results".as_ref()));
+    tail.document(&summary, at, &PageUrls::default()).parts().remove("specs").unwrap()
 }
 
 #[test]
@@ -60,13 +66,35 @@ fn a_log_keeps_its_end_however_its_lines_are_divided() {
     let render_in_chunks = |size| {
         let mut tail = LogTail::new("r", vec!["t".to_owned()], LogPageFilter::default());
         lines.chunks(size).for_each(|part| tail.add(part.to_vec()));
-        tail.document(&PageUrls::default()).parts().remove("specs").unwrap()
+        log_html(&tail, RunState::Running)
     };
     let page = render_in_chunks(1);
     assert_eq!(page, render_in_chunks(lines.len()));
     assert!(page.contains("spec 5.") && !page.contains("spec 4."));
     assert_eq!(page.matches("card failed").count(), MAX_SPECS);
     assert!(page.len() < MAX_SPECS * 10_000);
+}
+
+#[test]
+fn a_search_of_the_log_finds_words_in_finished_and_running_specs() {
+    let search = |words: &str, state| {
+        let filter = LogPageFilter { words: Some(words.to_owned()), ..LogPageFilter::default() };
+        let mut tail = LogTail::new("r", vec!["t".to_owned()], filter);
+        let lines = ["[t] passed Checkout pays", "[t] failed Checkout ships", "  no Parcel"];
+        tail.add(lines.map(str::to_owned).to_vec());
+        log_html(&tail, state)
+    };
+    for (words, found) in [
+        ("PAYS checkout", "Checkout pays"),
+        ("checkout - -parcel", "Checkout pays"),
+        ("parcel", "Checkout ships"),
+        ("statefulset", "StatefulSet"),
+    ] {
+        let page = search(words, RunState::Running);
+        assert!(page.matches("<article").count() == 1 && page.contains(found), "{words}: {page}");
+    }
+    assert!(search("pays ships", RunState::Running).contains("no match"));
+    assert!(search("statefulset", RunState::Died).contains("no match"));
 }
 
 #[test]
