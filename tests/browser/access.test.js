@@ -23,6 +23,9 @@ test('without certificates, pages need a token and stay on this host', async (t)
   for (const path of ['runs/none', `runs/..%2Fresults%2F${run}`, `runs/${run}/files/0/..%2Frun.json`, `runs/${run}/files/1/e2e.log`, 'grid?failures=0', 'grid?target=none']) {
     assert.equal(await status(path), 404, path);
   }
+  const hasMenu = async (path, method) => (await (await fetch(new URL(path, address), { method })).text()).includes(`href="${new URL(address).pathname}"`);
+  for (const [path, method] of [['runs/none'], ['nowhere'], [`runs/${run}/files/x/e2e.log`], ['grid', 'POST']]) assert.ok(await hasMenu(path, method), path);
+  assert.ok(!await hasMenu('/wrong/'), 'a refusal gives the token away');
   const log = await fetch(`${address}runs/${run}/files/0/e2e.log`);
   assert.match(log.headers.get('content-type'), /^text\/plain/);
   assert.ok(await log.text() === fs.readFileSync(here.at('results', run, 'quirks', 'e2e.log'), 'utf8'));
@@ -36,14 +39,9 @@ test('a coordinator that other hosts can reach serves only users with certificat
   await here.run('pki ca');
   for (const role of ['aggregator', 'coordinator', 'worker', 'user']) await here.run(`pki issue ${role} --name east`);
   const as = (role) => `--ca pki/ca.pem --cert pki/${role}-east.pem --key pki/${role}-east.key`;
-  const serve = async (role, ...more) => {
-    const file = `${role}.address`;
-    const program = here.start([`${role} --listen 127.0.0.1:0 --address-file ${file} ${as(role)}`, ...more].join(' '));
-    await waitFor(file, () => fs.existsSync(here.at(file)));
-    return [`https://${fs.readFileSync(here.at(file), 'utf8').trim()}`, program];
-  };
-  const [aggregator] = await serve('aggregator');
-  const [coordinator, program] = await serve('coordinator', `--aggregator ${aggregator} --web 0.0.0.0:0`);
+  const aggregator = `https://${await here.serve('aggregator', as('aggregator')).listening}`;
+  const program = here.serve('coordinator', as('coordinator'), `--aggregator ${aggregator} --web 0.0.0.0:0`);
+  const coordinator = `https://${await program.listening}`;
   const { port } = new URL(await program.address());
   here.start(`worker --cluster east --processes 9 --data worker --coordinator ${coordinator} --aggregator ${aggregator} ${as('worker')}`);
   const user = `--endpoint ${coordinator} ${as('user')}`;

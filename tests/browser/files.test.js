@@ -2,10 +2,15 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import test from 'node:test';
-import { HANDS, browse, examine, scratch, sees, tabTo } from './support.js';
+import { HANDS, browse, examine, scratch, sees, tabTo, waitFor } from './support.js';
+
+const isOnScreen = (element) => waitFor(`${element} on the screen`, () => element.evaluate((it) => {
+  const { top, bottom } = it.getBoundingClientRect();
+  return bottom > 0 && top < window.innerHeight;
+}));
 
 test('pages in files', async (t) => {
-  const [here, page] = [scratch(t), await browse(t)];
+  const [here, page] = [scratch(t), await browse(t, { hasTouch: true })];
   here.fail(1, 2, 3);
   await here.run('run -f run.yaml', 1);
   await here.run('run -f run.yaml', 1);
@@ -44,8 +49,57 @@ test('pages in files', async (t) => {
       await open(name);
       await page.locator('.timeline .rows .bars rect').first().hover({ force: true });
       await sees(page, '.timeline output', /from .* to /);
+      await page.mouse.move(0, 0);
+      await open(name);
+      await page.locator('.timeline .rows .bars > rect').last().tap({ force: true });
+      await sees(page, '.timeline output', /from .* to /);
     });
   }
+
+  await t.test('a filter finds words of a whole card, in any order and case', async () => {
+    await open('report');
+    const heading = await page.locator('[data-group] h3').first().textContent();
+    const all = await page.locator('.failure').count();
+    for (const [words, result] of [[heading, / of /], ['MESSAGE gates', `${all} of ${all}`], ['gates -message', 'no match']]) {
+      await page.getByRole('searchbox').fill(words);
+      await sees(page, '.filter output', result);
+    }
+    assert.equal(await page.locator('[data-group]:visible').count(), 0);
+  });
+
+  await t.test('a link opens what is around its target, also on a page without a filter', async () => {
+    await open('report');
+    const id = await page.locator('details.failure').last().getAttribute('id');
+    const filtered = `file://${here.at('report.html')}?find=parcel#${id}`;
+    const text = fs.readFileSync(here.at('plan.html'), 'utf8');
+    fs.writeFileSync(here.at('nested.html'), text.replace('</main>', `${'<br>'.repeat(99)}<details><details id="deep"><p>text</p></details></details></main>`));
+    for (const address of [filtered, `file://${here.at('nested.html')}#deep`]) {
+      await page.goto(address);
+      await page.locator(':target > :last-child').waitFor();
+      await isOnScreen(page.locator(':target'));
+    }
+  });
+
+  await t.test('the map of coverage leads to a row, and back', async () => {
+    await open('coverage');
+    const operation = page.locator('.map a').nth(300);
+    const row = page.locator(await operation.getAttribute('href'));
+    await operation.focus();
+    for (const leave of [() => page.goBack(), () => page.keyboard.press('Escape'), () => page.goBack()]) {
+      await page.keyboard.press('Enter');
+      await isOnScreen(row.and(page.locator(':focus')));
+      await leave();
+      await isOnScreen(operation.and(page.locator(':focus-visible')));
+    }
+    // The second time, the address does not change.
+    for (let time = 0; time < 2; time += 1) {
+      await page.getByRole('searchbox').fill('parcel');
+      await row.waitFor({ state: 'hidden' });
+      await operation.dispatchEvent('click');
+      await isOnScreen(row);
+    }
+    assert.deepEqual(page.mistakes, []);
+  });
 
   await t.test('the filter and the order of the grid are in its address', async () => {
     await open('grid');

@@ -71,10 +71,10 @@ for (const [hand, use] of Object.entries(HANDS)) {
     assert.doesNotMatch(await page.locator('main').textContent(), /message 2/);
     await use(page, page.locator('#pause'));
     await sees(page, 'pre', 'message 2');
-    await page.getByLabel('Spec', { exact: true }).fill('gate 1');
+    await page.getByRole('searchbox').fill('GATES failed -parcel');
     await follow(page.getByRole('button', { name: 'Search' }));
     await sees(page, '#connection', 'Live');
-    assert.equal(await page.locator('article').count(), 1);
+    assert.equal(await page.locator('article').count(), 2);
 
     await follow(link(page, 'Back to the run'));
     await sees(page, FAILURES, 'message 2');
@@ -97,6 +97,14 @@ for (const [hand, use] of Object.entries(HANDS)) {
     assert.equal(summary.cancelledBy, 'somebody in a browser');
     await follow(link(page, 'Log'));
     await sees(page, 'pre', 'message 1');
+    if (hand === 'pointer') {
+      await page.setViewportSize({ width: 360, height: 900 });
+      await follow(link(page, 'Runs'));
+      await sees(page, '.runs .badge', 'incomplete (cancelled)');
+      assert.ok(await page.locator('.runs .scroll').evaluate((list) => list.scrollWidth <= list.clientWidth), 'the list is cut off');
+      assert.ok((await page.locator('.runs tbody tr').boundingBox()).height < 130, 'a row is too tall');
+      await examine(page, 'earlier-runs');
+    }
     assert.deepEqual(page.mistakes, []);
   });
 }
@@ -120,4 +128,55 @@ test('an open page finds a run again that was killed and resumed', async (t) => 
   const plain = await browse(t, { javaScriptEnabled: false });
   await plain.goto(page.url());
   await sees(plain, FAILURES, 'message 1');
+});
+
+test('a run on services is followed, searched, and cancelled through `web --endpoint`', async (t) => {
+  const [here, page] = [scratch(t), await browse(t, { permissions: ['clipboard-read'] })];
+  const follow = (element) => Promise.all([page.waitForEvent('load'), element.click()]);
+  const search = async (words) => {
+    await page.getByRole('searchbox').fill(words);
+    await follow(page.getByRole('button', { name: 'Search' }));
+    await sees(page, '#connection', 'Live');
+  };
+  const aggregator = `http://${await here.serve('aggregator', '--plaintext').listening}`;
+  const coordinator = `http://${await here.serve('coordinator', `--plaintext --aggregator ${aggregator}`).listening}`;
+  here.start(`worker --plaintext --cluster east --processes 9 --data worker --coordinator ${coordinator} --aggregator ${aggregator}`);
+  const address = await here.start(`web --plaintext --endpoint ${coordinator}`).address();
+  await page.goto(address);
+  await here.run(`run -f run.yaml --detach --plaintext --endpoint ${coordinator}`);
+  await follow(firstRun(page));
+  for (const gate of [1, 2, 3]) await sees(page, RUNNING, `gate ${gate}`);
+
+  await follow(link(page, 'Log'));
+  await search('1 GATES -passed');
+  await sees(page, 'article.running', 'gate 1');
+  assert.equal(await page.locator('article').count(), 1);
+  await examine(page, 'running-log');
+  await page.getByRole('button', { name: 'Copy' }).click();
+  const copied = await page.evaluate(() => navigator.clipboard.readText());
+  assert.match(copied, /^multibeam logs .*gate 1.* --endpoint /);
+  assert.equal(copied, await page.locator('pre').textContent());
+  const plain = await browse(t, { javaScriptEnabled: false });
+  await plain.goto(page.url());
+  assert.deepEqual([await plain.locator('pre').isVisible(), await plain.locator('.copy').isVisible()], [true, false]);
+  here.fail(1);
+  await sees(page, 'article.failed', 'message 1');
+
+  await follow(link(page, 'Back to the run'));
+  await follow(link(page, 'Causes and timeline'));
+  await sees(page, 'main', 'message 1');
+  await follow(link(page, 'This run'));
+  await follow(link(page, 'Cancel the run…'));
+  await follow(page.getByRole('button', { name: 'Cancel this run' }));
+  await sees(page, '.verdict', 'incomplete');
+  await follow(link(page, 'Log'));
+  await search('failed GATE');
+  await sees(page, 'pre', 'message 1');
+  await search('parcel');
+  await sees(page, 'main', 'no match');
+
+  await page.goto(`${address}runs/nope`);
+  await examine(page, 'error');
+  await follow(link(page, 'Runs'));
+  await sees(page, '[data-part=earlier]', 'incomplete');
 });

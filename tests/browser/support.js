@@ -57,6 +57,13 @@ export function scratch(t) {
   return {
     at,
     start,
+    /** Starts a service on a free port. `listening` is its host and port. */
+    serve(role, ...options) {
+      const file = at(`${role}.address`);
+      const program = start([`${role} --listen 127.0.0.1:0 --address-file ${role}.address`, ...options].join(' '));
+      program.listening = waitFor(file, () => fs.existsSync(file) && fs.readFileSync(file, 'utf8').trim());
+      return program;
+    },
     async run(line, status = 0) {
       const program = start(line);
       assert.equal(await program.status, status, program.output);
