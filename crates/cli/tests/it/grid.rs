@@ -91,7 +91,6 @@ fn exported_results_have_the_same_history() {
                 "<testsuites><testsuite><testcase name=\"[It] serves\">{failure}</testcase>\n\
                  <testcase name=\"[It] forgets\"/><testcase name=\"[It] waits\"/>\n\
                  <testcase name=\"[It] other\"><skipped message=\"skipped\"/></testcase>\n\
-                 <testcase name=\"[It] yields\"><skipped message=\"skipped - why\"/></testcase>\n\
                  </testsuite></testsuites>"
             );
             let path = home.path().join("results").join(&run).join(target).join("junit_01.xml");

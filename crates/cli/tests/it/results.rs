@@ -218,6 +218,21 @@ fn exports_are_at_the_printed_paths() {
 }
 
 #[test]
+fn a_build_hides_the_reason_of_a_skip_from_testgrid_but_not_from_the_history() {
+    let home = tempfile::tempdir().unwrap();
+    results(home.path(), "20260101-000000-aaaa", 0, &[SERVES]);
+    let junit = r#"<testsuite><testcase name="[It] serves"/><testcase name="[It] yields"><skipped message="skipped - why"/></testcase></testsuite>"#;
+    fs::write(home.path().join("results/20260101-000000-aaaa/ipvs/junit_01.xml"), junit).unwrap();
+    let (_, build, _) =
+        run(home.path(), &["export", "--format", "testgrid", "--target", "ipvs", "--to", "gcs"]);
+    let copy =
+        fs::read_to_string(home.path().join(build.trim()).join("artifacts/junit_01.xml")).unwrap();
+    assert!(copy.contains(r#"<skipped message="skipped" "#), "{copy}");
+    let (_, history, _) = run(home.path(), &["grid", "gcs", "--json"]);
+    assert!(history.contains(r#""yields""#), "{history}");
+}
+
+#[test]
 fn a_build_does_not_replace_that_of_another_run_of_the_same_second() {
     let home = tempfile::tempdir().unwrap();
     let (failed, passed) = ("20260101-000000-aaaa", "20260101-000000-bbbb");
