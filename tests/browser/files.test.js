@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import test from 'node:test';
+import { fileURLToPath } from 'node:url';
 import { HANDS, browse, examine, scratch, sees, tabTo, waitFor } from './support.js';
 
 const isOnScreen = (element) => waitFor(`${element} on the screen`, () => element.evaluate((it) => {
@@ -131,4 +132,17 @@ test('pages in files', async (t) => {
       assert.deepEqual(page.mistakes, []);
     });
   }
+});
+
+test('a report with evidence from a real cluster', async (t) => {
+  const [here, page] = [scratch(t), await browse(t)];
+  const archive = fileURLToPath(new URL('../compatibility/stored/0.3.0/real-cluster.tar.zst', import.meta.url));
+  fs.copyFileSync(archive, here.at('run.tar.zst'));
+  await here.run('report run.tar.zst -o report.html');
+  await page.goto(`file://${here.at('report.html')}`);
+  await sees(page, '.failure', 'HostPort validates');
+  await sees(page, '.failure', 'Pods');
+  await examine(page, 'evidence');
+  await page.getByRole('searchbox').fill('e2e-host-exec');
+  await sees(page, '.filter output', '1 of 1');
 });

@@ -18,7 +18,6 @@ pub(crate) mod members;
 mod plain;
 pub(crate) mod plan;
 mod run_view;
-pub(crate) mod styled_spans;
 pub(crate) mod verdict;
 
 #[cfg(test)]

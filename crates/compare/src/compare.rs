@@ -6,13 +6,16 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+use multibeam_reader::Run;
+use multibeam_reader::message::Likeness;
+use multibeam_run_format::cause::Cause;
+use multibeam_run_format::summary::SpecResultCounts;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
 use crate::explain::Explanation;
 use crate::history::FailureTrend;
-use multibeam_reader::outcomes::Run;
 use table::OutcomeTable;
 
 /// The version of a comparison's JSON format. It is incremented when an older reader would misread the output.
@@ -77,7 +80,7 @@ pub struct Comparison {
     pub differing: usize,
     /// How many specs fail in all targets that have a result for them.
     pub failing_everywhere: usize,
-    /// The failing specs, grouped by targets and message. Groups with an explanation come first.
+    /// The failing specs, in groups. Those with a cause come first, and then those with an explanation.
     pub groups: Vec<FailureGroup>,
     /// Specs that pass now, but failed earlier or needed retries.
     pub unsteady: Vec<UnstableSpec>,
@@ -95,20 +98,21 @@ pub struct TargetSummary {
     pub run: String,
     /// The target's labels, plus `run` if several runs are compared.
     pub labels: BTreeMap<String, String>,
-    /// How many specs passed.
-    pub passed: usize,
-    /// How many specs failed.
-    pub failed: usize,
-    /// How many specs were skipped or not run.
-    pub skipped: usize,
-    /// How many specs were interrupted by a cancellation.
-    pub interrupted: usize,
+    /// Its counts, as in the summary of its run. But `failed` also includes lost specs and failed suite nodes.
+    #[serde(flatten)]
+    pub counts: SpecResultCounts,
+    /// How many suite nodes and steps failed.
+    pub failed_suite_nodes: u32,
+    /// Why its results are incomplete, if they are.
+    pub incomplete: Option<String>,
 }
 
-/// Specs that fail in the same targets, pass in the same targets, and have the same failure message.
+/// Specs that fail for the same cause, or else in the same targets and with similar messages.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FailureGroup {
+    /// The known cause. It says more than the `explanation`.
+    pub cause: Option<Cause>,
     /// What distinguishes the failing from the passing targets.
     pub explanation: Explanation<String>,
     /// The targets where the specs fail.
@@ -119,6 +123,8 @@ pub struct FailureGroup {
     pub undecided: Vec<String>,
     /// The failure message of one of the specs.
     pub message: String,
+    /// How the messages of the specs differ.
+    pub likeness: Likeness,
     /// The specs, by text.
     pub specs: Vec<FailingSpec>,
 }
@@ -129,6 +135,8 @@ pub struct FailureGroup {
 pub struct FailingSpec {
     /// The spec's full text. If the spec was renamed between the targets' suite versions, this is the newest text.
     pub spec: String,
+    /// Its number among the specs of this name, from 1.
+    pub occurrence: u32,
     /// The spec's texts in other targets, where they differ.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub other_names: Vec<String>,
@@ -136,6 +144,9 @@ pub struct FailingSpec {
     pub states: Vec<String>,
     /// How many different messages it has in all targets.
     pub messages: usize,
+    /// The first lines of its messages that are not like that of its group, by target.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub other_messages: BTreeMap<String, String>,
     /// How its failures compare with earlier runs; empty if no earlier runs were given.
     pub history: Vec<TargetHistory>,
 }
@@ -157,6 +168,10 @@ pub struct TargetHistory {
 pub struct UnstableSpec {
     /// The spec's full text.
     pub spec: String,
+    /// Its number among the specs of this name, from 1.
+    pub occurrence: u32,
+    /// The first lines of the message of its failed attempt, by target, if it needed a retry.
+    pub messages: BTreeMap<String, String>,
     /// The spec's earlier results, by target.
     pub history: Vec<TargetHistory>,
 }
@@ -186,17 +201,16 @@ pub fn compare(
     let table = OutcomeTable::new(runs, earlier)?;
     let labels = table.labels();
     let keys = select_label_keys(&labels, allowed_labels)?;
-    let (groups, differing, failing_everywhere) =
-        failures::group_failing_specs(&table, &labels, &keys);
+    let failing = || table.tests.iter().filter(|row| !row.failing.is_empty());
     Ok(Comparison {
         format: FORMAT,
         runs: table.runs.iter().map(|run| run.id.clone()).collect(),
         earlier: table.earlier_runs.iter().map(|run| run.id.clone()).collect(),
         targets: table.summaries(&labels),
         specs: table.tests.len(),
-        differing,
-        failing_everywhere,
-        groups,
+        differing: failing().filter(|row| !row.passing.is_empty()).count(),
+        failing_everywhere: failing().filter(|row| row.passing.is_empty()).count(),
+        groups: failures::group_failing_specs(&table, &labels, &keys),
         unsteady: failures::unstable_specs(&table),
         uneven: partially_run::partially_run_specs(&table),
         labels: keys,

@@ -13,9 +13,10 @@ mod stopped;
 #[cfg(test)]
 mod tests;
 
-use multibeam_reader::roster::{SkipWithReason, SkippedSpecs};
+use multibeam_reader::groups::SkippedSpecs;
+use multibeam_reader::roster::SkipWithReason;
 use multibeam_reader::trend::TrendThresholds;
-pub use reasons::skipped_by_reason;
+
 pub use run_coverage::{RunCoverage, SelectedOutcome, pack_names, unpack_names};
 pub use runs::compare_runs;
 use serde::Serialize;

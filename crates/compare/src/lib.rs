@@ -1,8 +1,7 @@
 //! Compares test results across the targets (configurations under test) of one or more runs, and finds the target
 //! labels, such as `cni=cilium`, that explain the differences.
 //!
-//! [`compare()`] turns the outcomes of runs into a [`Comparison`], which [`show`] renders as text, Markdown, JSON, or HTML.
-//! [`multibeam_reader::into_run_outcomes`] converts the reader crate's runs into such outcomes.
+//! [`compare()`] turns runs into a [`Comparison`], which [`show`] turns into a document or JSON.
 //!
 //! This crate does not open files, and uses neither clocks nor randomness: the same outcomes give the same
 //! bytes, in whatever order they come.
@@ -12,11 +11,8 @@ mod compare;
 pub mod explain;
 pub mod gaps;
 pub mod history;
-pub mod message;
-pub mod show;
 
-#[cfg(test)]
-mod tests;
+pub mod show;
 
 pub use compare::{
     CompareError, Comparison, FORMAT, FailingSpec, FailureGroup, PartiallyRunSpecs, TargetHistory,

@@ -1,9 +1,8 @@
-//! Renders a comparison as text, Markdown, HTML, or JSON.
+//! Renders a comparison as a document, or as JSON.
 
+pub mod document;
 pub mod gaps;
-pub mod html;
-pub mod markdown;
-pub mod text;
+
 pub mod words;
 
 #[cfg(test)]
@@ -11,16 +10,7 @@ pub(crate) mod fixture;
 
 use serde::Serialize;
 
-use crate::compare::Comparison;
 use crate::gaps::CoverageGaps;
-
-/// The comparison as JSON, one field per line.
-///
-/// # Panics
-/// Never: all keys of all maps are text.
-pub fn json(comparison: &Comparison) -> String {
-    serde_json::to_string_pretty(comparison).expect("all keys are text") + "\n"
-}
 
 /// Serializes a document as JSON, and appends the fields of `gaps`: the specs that did not run.
 ///
@@ -37,3 +27,6 @@ pub fn json_with_gaps(document: &impl Serialize, gaps: &CoverageGaps) -> String 
     serde_json::to_string_pretty(&DocumentWithGaps { document, gaps }).expect("all keys are text")
         + "\n"
 }
+
+/// Where the reader of a comparison or a grid finds what a document leaves out.
+pub const JSON_HAS_ALL: &str = "--json shows all";

@@ -19,7 +19,7 @@ mod matrix;
 pub mod order;
 mod palette;
 mod printer;
-mod progress;
+pub(crate) mod progress;
 mod settings;
 mod source;
 mod timeline;

@@ -5,6 +5,7 @@
 //! [`SpecReport`] (complete, and in memory only while the spec is rendered).
 
 pub mod amend;
+pub mod attempts;
 pub mod cut;
 pub mod duration;
 mod enums;

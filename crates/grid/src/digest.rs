@@ -1,13 +1,12 @@
 //! Summarizes a grid (the table of tests × runs for each target): the regressions, flakes, and fixes in the newest
 //! runs, and whether the CI gate passes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use crate::new_failures::NewFailureGroup;
+use crate::new_failures::group_new_failures;
+use multibeam_reader::test::title;
+use multibeam_run_format::cause::Cause;
 
-use multibeam_compare::compare;
-use multibeam_compare::show::words::describe_explanation;
-use multibeam_model::SpecState;
 use multibeam_reader::IncompleteReason;
-use multibeam_reader::outcomes::{Outcome, Run, Target};
 use multibeam_reader::roster::CLUSTER_FACT_PREFIX;
 use serde::Serialize;
 
@@ -26,10 +25,14 @@ pub struct Digest {
     pub format: u32,
     /// Whether there are new consistent failures.
     pub verdict: Verdict,
-    /// Groups of tests that started failing together. Consistent failures come first.
+    /// Groups of tests that have a known cause, or that started failing together. Causes come first, and then consistent
+    /// failures.
     pub causes: Vec<NewFailureGroup>,
     /// The summary of each target.
     pub targets: Vec<TargetDigest>,
+    /// How many failures in a row fail the gate.
+    #[serde(skip)]
+    pub(crate) failure_threshold: usize,
 }
 
 /// The verdict of the gate, which decides whether a nightly job passes.
@@ -42,24 +45,6 @@ pub enum Verdict {
     Failed,
     /// The newest runs are inconclusive: they are broken, incomplete, or too old, or there are none.
     Unknown,
-}
-
-/// Tests that fail together in the newest runs, and have not failed before.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct NewFailureGroup {
-    /// What the failing targets have in common; `None` if there is only one target.
-    pub explanation: Option<String>,
-    /// The counts that support the explanation.
-    pub support: Option<String>,
-    /// Whether the tests fail consistently by now.
-    pub steady: bool,
-    /// The tests.
-    pub tests: Vec<String>,
-    /// The targets where the tests fail.
-    pub targets: Vec<String>,
-    /// The message of one of the failures.
-    pub message: String,
 }
 
 /// The summary of one target's newest runs.
@@ -76,14 +61,32 @@ pub struct TargetDigest {
     pub run: Option<String>,
     /// Why the newest run is inconclusive, or why its failures cannot be classified; otherwise `None`.
     pub unclear: Option<String>,
+    /// Whether its newest run is broken: most of its tests failed, or none has a result.
+    #[serde(skip)]
+    pub(crate) is_broken: bool,
     /// The newest run in which nothing failed, except for known failures.
     pub last_good: Option<String>,
     /// The baseline run: the last good one, or else the last one before the new failures.
     pub compared_with: Option<String>,
     /// Changes since the baseline run, other than in test results.
     pub changes: Vec<Change>,
+    /// The newest rerun of failed specs since the newest run. It changes no verdict.
+    pub rerun: Option<RerunDigest>,
     /// Tests that are failing, flaky, or recently fixed, the most urgent first.
     pub tests: Vec<TestDigest>,
+}
+
+/// The result of `--rerun-failed` in a target.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct RerunDigest {
+    /// The id of the rerun.
+    pub run: String,
+    /// How many specs passed.
+    pub passed: usize,
+    /// How many specs and suite nodes failed.
+    pub failed: usize,
+    /// Whether results are missing.
+    pub incomplete: bool,
 }
 
 /// A property that differs between two runs.
@@ -103,6 +106,8 @@ pub struct Change {
 pub struct TestDigest {
     /// The test's name.
     pub test: String,
+    /// Its number among the tests of this name, from 1.
+    pub occurrence: u32,
     /// The test's classification.
     pub kind: TestClassification,
     /// The run in which the test started failing, or passing again; `None` for flaky tests.
@@ -114,6 +119,8 @@ pub struct TestDigest {
     pub results: usize,
     /// The newest failure message.
     pub message: String,
+    /// The cause of that failure, if it is known.
+    pub cause: Option<Cause>,
     /// For a known failure, the reason in the known-failures file.
     pub reason: Option<String>,
 }
@@ -136,6 +143,18 @@ pub enum TestClassification {
     Mended,
 }
 
+impl TestDigest {
+    /// What identifies the test in its target.
+    pub fn id(&self) -> (&str, u32) {
+        (&self.test, self.occurrence)
+    }
+
+    /// Its name for people.
+    pub fn title(&self) -> String {
+        title(&self.test, self.occurrence)
+    }
+}
+
 impl Digest {
     /// Summarizes a grid.
     pub(crate) fn from_grid(grid: &Grid<'_>) -> Self {
@@ -152,7 +171,13 @@ impl Digest {
         } else {
             Verdict::Passed
         };
-        Self { format: FORMAT, verdict, causes: group_new_failures(grid), targets }
+        Self {
+            format: FORMAT,
+            verdict,
+            causes: group_new_failures(grid, &targets),
+            targets,
+            failure_threshold: grid.rules.failures,
+        }
     }
 
     /// The targets that determine the verdict. Stale targets are included only if there are no others.
@@ -183,7 +208,7 @@ fn target_digest(series: &Series<'_>) -> TargetDigest {
     let newest = series.newest_finished_index();
     let mut tests: Vec<TestDigest> =
         series.tests.iter().filter_map(|row| test_digest(series, row)).collect();
-    tests.sort_by(|a, b| (a.kind, &a.test).cmp(&(b.kind, &b.test)));
+    tests.sort_by(|a, b| (a.kind, a.id()).cmp(&(b.kind, b.id())));
     let inconclusive_reason = match newest.map(|index| series.runs[index].state.reason()) {
         None => Some("no run has ended"),
         Some(reason) => reason.or(series.is_stale.then_some("there is no newer run")),
@@ -207,11 +232,13 @@ fn target_digest(series: &Series<'_>) -> TargetDigest {
         stale: series.is_stale,
         run: newest.map(run_id),
         unclear: inconclusive_reason,
+        is_broken: newest.is_some_and(|index| !series.runs[index].is_counted()),
         last_good: series.last_good.map(run_id),
         compared_with: baseline.map(run_id),
         changes: newest
             .zip(baseline)
             .map_or_else(Vec::new, |(now, old)| changes_between_runs(series, old, now)),
+        rerun: None,
         tests,
     }
 }
@@ -286,7 +313,7 @@ fn classify(row: &Row<'_>) -> Option<TestClassification> {
 
 fn test_digest(series: &Series<'_>, row: &Row<'_>) -> Option<TestDigest> {
     let kind = classify(row)?;
-    let newest_failure = row.outcomes().position(|outcome| outcome == CellOutcome::Failed);
+    let newest_failure = row.outcomes().position(|outcome| outcome > CellOutcome::Passed);
     let (since, failures) = match row.state {
         State::Steady { since, failures, .. } => (Some(since), failures),
         State::Mended { since } => (Some(since), 0),
@@ -300,6 +327,8 @@ fn test_digest(series: &Series<'_>, row: &Row<'_>) -> Option<TestDigest> {
     };
     Some(TestDigest {
         test: row.name.to_owned(),
+        occurrence: row.occurrence,
+        cause: newest_failure.and_then(|index| row.cause(index)).cloned(),
         kind,
         since: since.map(|index| series.runs[index].column.run.clone()),
         failures,
@@ -307,87 +336,4 @@ fn test_digest(series: &Series<'_>, row: &Row<'_>) -> Option<TestDigest> {
         message: newest_failure.and_then(|index| row.message(index)).unwrap_or_default().to_owned(),
         reason: row.known.map(|note| note.reason.clone()),
     })
-}
-
-/// Groups the new failures in each target's newest run by failing targets and message, and finds the target labels that
-/// explain each group.
-fn group_new_failures(grid: &Grid<'_>) -> Vec<NewFailureGroup> {
-    let newest = grid.series.iter().filter(|series| !series.is_stale);
-    let newest = newest.filter_map(|series| Some((series, series.newest_finished_index()?)));
-    let newest: Vec<(&Series<'_>, usize)> =
-        newest.filter(|(series, index)| series.runs[*index].is_counted()).collect();
-    let mut kinds: BTreeMap<(&str, &str), TestClassification> = BTreeMap::new();
-    for (series, index) in &newest {
-        for row in series.tests.iter().filter(|row| row.outcome_at(*index) == CellOutcome::Failed) {
-            if let Some(kind) = classify(row) {
-                kinds.insert((row.name, &series.name), kind);
-            }
-        }
-    }
-    let is_new = |kind: &TestClassification| {
-        matches!(kind, TestClassification::Failing | TestClassification::New)
-    };
-    if !kinds.values().any(is_new) {
-        return Vec::new();
-    }
-    let failing: BTreeSet<&str> = kinds.keys().map(|(test, _)| *test).collect();
-    let targets =
-        newest.iter().map(|(series, index)| comparison_target(series, *index, &failing)).collect();
-    let run = Run { id: "newest".to_owned(), started: 0, targets };
-    let Ok(comparison) = compare(&[run], &[], None) else { return Vec::new() };
-    // Split each group into consistent failures and possible flakes, because tests with the same message may have been
-    // failing for different numbers of runs.
-    let groups = comparison
-        .groups
-        .iter()
-        .flat_map(|group| [(group, TestClassification::Failing), (group, TestClassification::New)]);
-    let failure_groups = groups.filter_map(|(group, group_kind)| {
-        let most_urgent_kind = |spec: &str| {
-            let kind = |target: &String| kinds.get(&(spec, target.as_str())).copied();
-            group.failing.iter().filter_map(kind).min()
-        };
-        let tests =
-            group.specs.iter().filter(|test| most_urgent_kind(&test.spec) == Some(group_kind));
-        let tests = Vec::from_iter(tests.map(|test| test.spec.clone()));
-        (!tests.is_empty()).then(|| {
-            let sentences = describe_explanation(group);
-            let has_several_targets = comparison.targets.len() > 1;
-            NewFailureGroup {
-                explanation: has_several_targets.then_some(sentences.headline),
-                support: has_several_targets.then_some(sentences.support),
-                steady: group_kind == TestClassification::Failing,
-                tests,
-                targets: group.failing.clone(),
-                message: group.message.clone(),
-            }
-        })
-    });
-    let mut failure_groups: Vec<NewFailureGroup> = failure_groups.collect();
-    failure_groups.sort_by_key(|failure_group| !failure_group.steady);
-    failure_groups
-}
-
-/// Converts the results of `tests` in one run into the input of a comparison.
-fn comparison_target(series: &Series<'_>, index: usize, tests: &BTreeSet<&str>) -> Target {
-    let rows = series.tests.iter().filter(|row| tests.contains(row.name));
-    let results = rows.filter_map(|row| {
-        let outcome = match row.outcome_at(index) {
-            CellOutcome::Nothing => return None,
-            CellOutcome::Skipped => Outcome::Skipped,
-            CellOutcome::Interrupted => Outcome::Interrupted,
-            CellOutcome::Passed => Outcome::Passed,
-            CellOutcome::Retried => Outcome::Flaked,
-            CellOutcome::Failed => Outcome::Failed {
-                state: SpecState::Failed,
-                message: row.message(index).unwrap_or_default().to_owned(),
-            },
-        };
-        Some((row.name.to_owned(), outcome))
-    });
-    Target {
-        name: series.name.clone(),
-        labels: series.labels.clone(),
-        specs: results.collect(),
-        ..Target::default()
-    }
 }

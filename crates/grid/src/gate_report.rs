@@ -3,13 +3,16 @@
 
 mod verdict;
 
+use crate::digest::RerunDigest;
+use crate::results::Cell;
+use crate::series::Series;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::gaps::{
     CoverageGaps, RunCoverage, SelectedOutcome, StoppedSpecGroup, TargetTimeline,
 };
 use multibeam_model::spec_text::matches_query;
-use multibeam_reader::roster::NoResultCause;
+use multibeam_reader::NoResultCause;
 
 use crate::digest::{Digest, TargetDigest, TestClassification, TestDigest, changes_between_runs};
 use crate::gate::{GateBlocker, InconclusiveTarget};
@@ -72,6 +75,9 @@ impl GateReport {
         let mut digest = Digest::from_grid(grid);
         for target in digest.targets.iter_mut().filter(|target| retired.contains(&target.name)) {
             target.unclear = Some("retired: the run file no longer has this target".to_owned());
+        }
+        for (series, target) in grid.series.iter().zip(&mut digest.targets) {
+            target.rerun = newest_rerun(series, results, query);
         }
         // Changes are normally shown relative to the last run without failures. If specs stopped running but nothing
         // failed, that is the newest run itself, so use the last run that still ran those specs.
@@ -157,21 +163,6 @@ impl GateReport {
     }
 }
 
-impl From<&Digest> for GateReport {
-    fn from(digest: &Digest) -> Self {
-        let (gaps, blockers, retired, inconclusive) = Default::default();
-        Self {
-            digest: digest.clone(),
-            gaps,
-            blockers,
-            retired_targets: retired,
-            inconclusive,
-            has_several_names: false,
-            is_strict: false,
-        }
-    }
-}
-
 /// Finds the specs that stopped running or never run. Each target is checked separately, even if the grid merges
 /// targets by label, so a spec is reported even if another target still runs it.
 fn find_coverage_gaps(
@@ -218,9 +209,12 @@ fn run_coverage<'a>(
     results: &'a Results,
 ) -> RunCoverage<'a> {
     let name = |text| results.text(renames.newest_name(text));
-    let selected = run.cells.iter().filter(|cell| !cell.is_suite_node).map(|cell| {
+    // Of specs with the same name, the worst result counts.
+    let namesakes = run.cells.chunk_by(|a, b| a.test == b.test);
+    let cells = namesakes.filter_map(|cells| cells.iter().max_by_key(|cell| cell.result()));
+    let selected = cells.filter(|cell| !cell.is_suite_node).map(|cell| {
         let outcome = match &cell.outcome {
-            Outcome::Passed | Outcome::Retried => SelectedOutcome::Passed,
+            Outcome::Passed | Outcome::Retried(_) => SelectedOutcome::Passed,
             Outcome::Failed(..) if cell.is_in_full_listing => SelectedOutcome::Failed,
             Outcome::Failed(..) => SelectedOutcome::FailedOutsideRoster,
             Outcome::Skipped(cause) => {
@@ -244,4 +238,25 @@ fn run_coverage<'a>(
         filters: &run.filters,
         is_complete: run.is_complete && !matches!(run.column.end, ColumnStatus::Incomplete(_)),
     }
+}
+
+/// The newest rerun of a series' failed specs that has ended, if it is newer than the newest run.
+fn newest_rerun(series: &Series<'_>, results: &Results, query: &GridQuery) -> Option<RerunDigest> {
+    let newest = series.runs[series.newest_finished_index()?].column;
+    let reruns = results.columns.iter().filter(|ColumnResults { column, is_rerun, .. }| {
+        *is_rerun
+            && column.end != ColumnStatus::Running
+            && column.started > newest.started
+            && query.series_name_for(column).as_ref() == Some(&series.name)
+    });
+    let ColumnResults { column, cells, .. } = reruns.max_by_key(|rerun| rerun.column.started)?;
+    let has_passed = |cell: &&Cell| {
+        !cell.is_suite_node && matches!(cell.outcome, Outcome::Passed | Outcome::Retried(_))
+    };
+    Some(RerunDigest {
+        run: column.run.clone(),
+        passed: cells.iter().filter(has_passed).count(),
+        failed: cells.iter().filter(|cell| matches!(cell.outcome, Outcome::Failed(_))).count(),
+        incomplete: matches!(column.end, ColumnStatus::Incomplete(_)),
+    })
 }

@@ -73,7 +73,7 @@ struct JobTimes<'a>(BTreeMap<&'a String, Timestamp>);
 impl<'a> JobTimes<'a> {
     fn new(results: &'a Results) -> Self {
         let mut all_runs =
-            Vec::from_iter(results.columns.iter().filter_map(|run| run.metadata.as_ref()));
+            Vec::from_iter(results.history().filter_map(|run| run.metadata.as_ref()));
         all_runs.sort_by_key(|run| Reverse(run.created));
         Self(
             all_runs
@@ -102,7 +102,7 @@ fn deduplicated_columns<'a>(
     results: &'a Results,
     job_times: &JobTimes<'_>,
 ) -> Vec<&'a ColumnResults> {
-    let mut all_runs = Vec::from_iter(&results.columns);
+    let mut all_runs = Vec::from_iter(results.history());
     // Among copies of a run, prefer the complete one. Another copy may have been made before the run was resumed.
     all_runs.sort_by_key(|run| {
         Reverse(

@@ -14,6 +14,7 @@ mod gate_report;
 mod grid;
 mod history;
 mod load;
+mod new_failures;
 mod notes;
 mod query;
 mod renames;
@@ -25,11 +26,12 @@ pub mod stored;
 mod tests;
 
 pub use digest::{
-    Change, Digest, NewFailureGroup, TargetDigest, TestClassification, TestDigest, Verdict,
+    Change, Digest, RerunDigest, TargetDigest, TestClassification, TestDigest, Verdict,
 };
 pub use grid::Grid;
 pub use load::{LoadedResults, load};
 pub use multibeam_reader::trend::TrendThresholds;
+pub use new_failures::NewFailureGroup;
 pub use notes::{KnownFailureNotes, Note, NotesError};
 pub use query::GridQuery;
 pub use results::{CellOutcome, Column, ColumnCopier, ColumnStatus, Results};

@@ -13,7 +13,7 @@ use multibeam_reader::{
 };
 
 use crate::archived;
-use crate::results::{CellOutcome, Column, ColumnCopier, ColumnResults, ColumnStatus, Results};
+use crate::results::{CellOutcome, ColumnCopier, ColumnResults, ColumnStatus, Results};
 use crate::stored::{FileFingerprint, ResultsCache};
 
 /// Directories whose timestamps are closer than this were copied together, so their order is meaningless.
@@ -182,35 +182,6 @@ fn assign_start_times(
         }
     }
     targets.into_keys().map(|target| Warning::Order { target }).collect()
-}
-
-impl Results {
-    /// Adds a column for each target of the run at `location`, and returns the run's errors and warnings. A rerun of
-    /// failed tests is skipped: it has only some of the tests, and their failures would be counted twice.
-    pub fn add_run(&mut self, run: Run, location: &str) -> Vec<Warning> {
-        if run.is_rerun {
-            return Vec::new();
-        }
-        for mut target in run.targets {
-            let mut facts = std::mem::take(&mut target.facts);
-            facts.extend(target.version.take().map(|version| ("suite".to_owned(), version)));
-            let column = Column {
-                run: run.name.clone(),
-                target: target.name.clone(),
-                labels: target.labels.clone(),
-                started: target.started.or(run.started).unwrap_or_default().0,
-                seconds: target.took.map(|duration| duration.as_secs_f64()),
-                end: ColumnStatus::from(&target.end),
-                facts,
-                place: location.to_owned(),
-            };
-            let (is_complete, roster) = (target.is_complete(), std::mem::take(&mut target.roster));
-            let metadata = target.recorded.take();
-            let (outcomes, name) = (target.into_outcomes(), run.given_name.clone());
-            self.add_with_roster(column, &outcomes, roster, is_complete, metadata, name);
-        }
-        run.errors.into_iter().map(Warning::Unreadable).chain(run.warnings).collect()
-    }
 }
 
 impl From<&multibeam_reader::TargetRunStatus> for ColumnStatus {

@@ -134,7 +134,7 @@ impl KnownFailureNotes {
             self.known_failures.iter().chain(self.fixed.iter().map(|(_, note)| note)),
         );
         let mut seen: BTreeMap<_, BTreeSet<TextId>> = BTreeMap::new();
-        for run in &results.columns {
+        for run in results.history() {
             let identity =
                 TargetIdentity { target: &run.column.target, labels: &run.column.labels };
             let seen = seen.entry((identity.target, identity.labels)).or_default();

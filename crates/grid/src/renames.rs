@@ -1,5 +1,7 @@
 //! Tracks specs whose names change from run to run, for example because they contain a build number.
 
+use crate::results::Failure;
+use multibeam_reader::message::mask_variable_parts;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::gaps::unpack_names;
@@ -35,7 +37,8 @@ pub(crate) fn detect_renames(runs: &[&ColumnResults], results: &Results) -> Rena
             )
         });
         let by_line = take_pairs(&mut removed_and_added, |cell| cell.location).into_iter().filter(|(old, new)| {
-            !matches!((old.outcome, new.outcome), (Outcome::Failed(_, a), Outcome::Failed(_, b)) if a != b)
+            let masked = |failure: Failure| mask_variable_parts(results.text(failure.message));
+!matches!((old.outcome, new.outcome), (Outcome::Failed(a), Outcome::Failed(b)) if masked(a) != masked(b))
         });
         // Names that differ only in digits can be different specs, such as IPv4 and IPv6 variants. If the new spec has
         // another source line and is skipped, do not pair them, or the old spec would be reported as having started to

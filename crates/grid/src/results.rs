@@ -2,19 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::time::Duration;
 
 use multibeam_compare::gaps::pack_names;
-use multibeam_compare::message::mask_variable_parts;
-use multibeam_reader::outcomes::{Outcome as ReaderOutcome, Target};
+use multibeam_reader::NoResultCause;
 use multibeam_reader::recorded::TargetRunMetadata;
-use multibeam_reader::roster::{Filters, NoResultCause, SpecRoster};
+use multibeam_reader::roster::Filters;
 use multibeam_reader::trend::TrendThresholds;
-use multibeam_text::{truncate_to_bytes, without_colours};
+use multibeam_reader::{Outcome as ReaderOutcome, Run, Test, TestRole, Warning};
+use multibeam_run_format::cause::Cause;
+use multibeam_text::message::excerpt;
 use serde::{Deserialize, Serialize};
 
-/// Longer failure messages are truncated. The result files have the full text.
-const MAX_MESSAGE_BYTES: usize = 400;
+/// How many lines of a failure's message are kept. The result files have the full text.
+const MESSAGE_LINES: usize = 8;
+/// How much of each line is kept.
+const MESSAGE_COLUMNS: usize = 240;
+/// Among how many of the latest causes an equal one is looked for. The failures of a run share theirs.
+const MAX_CAUSE_LOOKBACK: usize = 32;
 
 /// The metadata of one run of a target, without its test results. It heads one column in the grid of tests × runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -36,6 +40,8 @@ pub struct Column {
     pub facts: BTreeMap<String, String>,
     /// The directory of the run's results; empty if they come from a ledger (the event log of runs).
     pub place: String,
+    /// The first directory of the target's results, below `place`.
+    pub directory: String,
 }
 
 /// The overall status of a column's run.
@@ -78,17 +84,26 @@ pub(crate) struct TextId(u32);
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Outcome {
     Passed,
-    Retried,
-    /// The original and the normalized failure message.
-    Failed(TextId, TextId),
+    Retried(Failure),
+    Failed(Failure),
     Skipped(NoResultCause<TextId>),
     Interrupted,
+}
+
+/// What is kept of the attempt that failed.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Failure {
+    pub(crate) message: TextId,
+    /// The index of its cause in [`Results`].
+    cause: Option<u32>,
 }
 
 /// The result of one test in one run.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Cell {
     pub(crate) test: TextId,
+    /// Its number among the tests of this name.
+    pub(crate) occurrence: u32,
     /// Whether it is a suite node, such as BeforeSuite, and not a test.
     #[serde(rename = "is_node")]
     pub(crate) is_suite_node: bool,
@@ -122,12 +137,15 @@ pub(crate) struct ColumnResults {
     pub(crate) metadata: Option<TargetRunMetadata>,
     /// The `name` of a Multibeam run, if it could be read.
     pub(crate) run_name: Option<String>,
+    /// Whether the run only retried the failed specs of another. It has no place in the history.
+    pub(crate) is_rerun: bool,
 }
 
 /// The results of many runs. Strings are interned.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Results {
     texts: Vec<String>,
+    causes: Vec<Cause>,
     /// The reverse index of `texts`.
     #[serde(skip)]
     id_by_text: BTreeMap<String, TextId>,
@@ -156,55 +174,71 @@ impl Column {
 }
 
 impl Results {
-    /// Adds a run of a target with the outcomes of its tests.
-    pub fn add(&mut self, column: Column, outcomes: &Target) {
-        let is_complete = outcomes.counted().any(|outcome| outcome.failed().is_some());
-        self.add_with_roster(column, outcomes, SpecRoster::default(), is_complete, None, None);
-    }
-
-    /// Like [`Self::add`], but also stores the `roster`: the list of all specs in the suite, with their source
-    /// locations and the reasons why some did not run.
-    pub(crate) fn add_with_roster(
-        &mut self,
-        column: Column,
-        outcomes: &Target,
-        roster: SpecRoster,
-        is_complete: bool,
-        metadata: Option<TargetRunMetadata>,
-        run_name: Option<String>,
-    ) {
-        let mut cells = Vec::with_capacity(outcomes.specs.len());
-        for (name, outcome) in &outcomes.specs {
-            cells.push(Cell {
-                test: self.intern(name),
-                is_suite_node: outcomes.suite_nodes.contains(name),
-                location: roster.locations.get(name).map(|text| self.intern(text)),
-                blocker: roster.blockers.get(name).map(|text| self.intern(text)),
-                is_in_full_listing: roster.selected.contains(name),
-                seconds: outcomes.took.get(name).map_or(0.0, Duration::as_secs_f32),
-                outcome: match outcome {
-                    ReaderOutcome::Passed => Outcome::Passed,
-                    ReaderOutcome::Flaked => Outcome::Retried,
-                    ReaderOutcome::Failed { message, .. } => self.intern_failure(message),
-                    ReaderOutcome::Skipped => {
-                        Outcome::Skipped(roster.no_result_cause(name).map(|text| self.intern(text)))
-                    }
-                    ReaderOutcome::Interrupted => Outcome::Interrupted,
-                },
+    /// Adds a column for each target of the run at `location`, and returns the run's errors and warnings.
+    pub fn add_run(&mut self, run: Run, location: &str) -> Vec<Warning> {
+        // A run of `--repeat` has several results for each test, and says nothing about another run.
+        let is_repeat = run.is_rerun && run.rerun_of.is_none();
+        for mut target in run.targets.into_iter().filter(|_| !is_repeat) {
+            let tests = target.tests.iter().filter(|test| test.role != TestRole::Repeat);
+            let cells = tests.map(|test| self.cell(test, !target.suites.is_empty())).collect();
+            let is_complete = target.is_complete();
+            let [filtered, pending] = [&target.roster.filtered, &target.roster.pending]
+                .map(|names| self.intern(&pack_names(names)));
+            target.facts.extend(target.version.map(|version| ("suite".to_owned(), version)));
+            let column = Column {
+                run: run.name.clone(),
+                target: target.name,
+                labels: target.labels,
+                started: target.started.or(run.started).unwrap_or_default().0,
+                seconds: target.took.map(|duration| duration.as_secs_f64()),
+                end: ColumnStatus::from(&target.end),
+                facts: target.facts,
+                place: location.to_owned(),
+                directory: target.directories.into_iter().next().unwrap_or_default(),
+            };
+            self.columns.push(ColumnResults {
+                column,
+                cells,
+                filtered,
+                pending,
+                filters: target.roster.filters,
+                is_complete,
+                metadata: target.recorded,
+                run_name: run.given_name.clone(),
+                is_rerun: run.is_rerun,
             });
         }
-        let [filtered, pending] =
-            [&roster.filtered, &roster.pending].map(|names| self.intern(&pack_names(names)));
-        self.columns.push(ColumnResults {
-            column,
-            cells,
-            filtered,
-            pending,
-            filters: roster.filters,
-            is_complete,
-            metadata,
-            run_name,
-        });
+        let warnings = run.errors.into_iter().map(Warning::Unreadable).chain(run.warnings);
+        warnings.filter(|_| !run.is_rerun).collect()
+    }
+
+    /// The cell of a test. Only a JSON report of Ginkgo has the source of every spec.
+    fn cell(&mut self, test: &Test, has_sources: bool) -> Cell {
+        let source = test.defined_at.as_deref().and_then(|place| place.rsplit('/').next());
+        Cell {
+            test: self.intern(&test.name),
+            occurrence: test.occurrence,
+            is_suite_node: test.role != TestRole::Test,
+            location: (has_sources && test.is_listed)
+                .then(|| self.intern(source.unwrap_or_default())),
+            blocker: test.blocker.as_ref().map(|name| self.intern(name)),
+            is_in_full_listing: test.is_listed,
+            seconds: test.took.unwrap_or_default().as_secs_f32(),
+            outcome: match &test.outcome {
+                ReaderOutcome::Passed => Outcome::Passed,
+                ReaderOutcome::Flaked => Outcome::Retried(self.intern_failure(test)),
+                ReaderOutcome::Failed { .. } => Outcome::Failed(self.intern_failure(test)),
+                ReaderOutcome::Skipped(cause) => {
+                    Outcome::Skipped(cause.map(|text| self.intern(text)))
+                }
+                ReaderOutcome::Interrupted => Outcome::Interrupted,
+            },
+        }
+    }
+
+    /// The columns that belong to the history: all but those of reruns.
+    pub(crate) fn history(&self) -> impl Iterator<Item = &ColumnResults> {
+        self.columns.iter().filter(|run| !run.is_rerun)
     }
 
     /// The number of columns.
@@ -212,25 +246,25 @@ impl Results {
         self.columns.len()
     }
 
-    /// Whether there is no column.
+    /// Whether the history has no column.
     pub fn is_empty(&self) -> bool {
-        self.columns.is_empty()
+        self.history().next().is_none()
     }
 
     /// All columns, in the order in which they were added.
     pub fn columns(&self) -> impl Iterator<Item = &Column> {
-        self.columns.iter().map(|run| &run.column)
+        self.history().map(|run| &run.column)
     }
 
     /// The names of all runs that have one.
     pub fn run_names(&self) -> BTreeSet<&str> {
-        self.columns.iter().filter_map(|run| run.run_name.as_deref()).collect()
+        self.history().filter_map(|run| run.run_name.as_deref()).collect()
     }
 
     /// Keeps the runs with this name. A broken run of an unknown name stays too, because it may be one of them.
     pub fn retain_runs_named(&mut self, name: &str) {
         self.columns.retain(|run| match &run.run_name {
-            Some(run_name) => run_name == name,
+            Some(run_name) => run_name == name || run.is_rerun,
             None => matches!(run.column.end, ColumnStatus::Incomplete(_)),
         });
     }
@@ -244,14 +278,24 @@ impl Results {
         self.texts.get(text.index()).map_or("", String::as_str)
     }
 
-    fn intern_failure(&mut self, message: &str) -> Outcome {
-        let normalized = mask_variable_parts(message);
-        let normalized = self.intern(truncate_to_bytes(&normalized, MAX_MESSAGE_BYTES));
-        let original = without_colours(truncate_to_bytes(message, 4 * MAX_MESSAGE_BYTES));
-        Outcome::Failed(
-            self.intern(truncate_to_bytes(original.trim(), MAX_MESSAGE_BYTES)),
-            normalized,
-        )
+    /// The cause of a failure, if it is known.
+    pub(crate) fn cause(&self, failure: Failure) -> Option<&Cause> {
+        self.causes.get(failure.cause? as usize)
+    }
+
+    fn intern_failure(&mut self, test: &Test) -> Failure {
+        let message = self.intern(&excerpt(test.message().trim(), MESSAGE_LINES, MESSAGE_COLUMNS));
+        Failure { message, cause: test.cause().map(|cause| self.intern_cause(cause)) }
+    }
+
+    fn intern_cause(&mut self, cause: &Cause) -> u32 {
+        let recent = self.causes.len().saturating_sub(MAX_CAUSE_LOOKBACK)..self.causes.len();
+        let index =
+            recent.into_iter().find(|index| self.causes[*index] == *cause).unwrap_or_else(|| {
+                self.causes.push(cause.clone());
+                self.causes.len() - 1
+            });
+        index as u32
     }
 
     fn intern(&mut self, text: &str) -> TextId {
@@ -279,7 +323,7 @@ impl Cell {
     pub(crate) fn result(&self) -> CellOutcome {
         match self.outcome {
             Outcome::Passed => CellOutcome::Passed,
-            Outcome::Retried => CellOutcome::Retried,
+            Outcome::Retried(_) => CellOutcome::Retried,
             Outcome::Failed(..) => CellOutcome::Failed,
             Outcome::Skipped(_) => CellOutcome::Skipped,
             Outcome::Interrupted => CellOutcome::Interrupted,
@@ -313,10 +357,12 @@ impl<'a> ColumnCopier<'a> {
             let copied = run.cells.iter().map(|cell| Cell {
                 test: self.copy_text(cell.test, destination),
                 outcome: match cell.outcome {
-                    Outcome::Failed(original, normalized) => Outcome::Failed(
-                        self.copy_text(original, destination),
-                        self.copy_text(normalized, destination),
-                    ),
+                    Outcome::Failed(failure) => {
+                        Outcome::Failed(self.copy_failure(failure, destination))
+                    }
+                    Outcome::Retried(failure) => {
+                        Outcome::Retried(self.copy_failure(failure, destination))
+                    }
                     Outcome::Skipped(cause) => {
                         Outcome::Skipped(cause.map(|text| self.copy_text(*text, destination)))
                     }
@@ -339,8 +385,14 @@ impl<'a> ColumnCopier<'a> {
                 is_complete: run.is_complete,
                 metadata: run.metadata.clone(),
                 run_name: run.run_name.clone(),
+                is_rerun: run.is_rerun,
             });
         }
+    }
+
+    fn copy_failure(&mut self, failure: Failure, destination: &mut Results) -> Failure {
+        let cause = self.source.cause(failure).map(|cause| destination.intern_cause(cause));
+        Failure { message: self.copy_text(failure.message, destination), cause }
     }
 
     fn copy_text(&mut self, text: TextId, destination: &mut Results) -> TextId {

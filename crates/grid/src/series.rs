@@ -4,6 +4,9 @@
 mod classify;
 pub(crate) mod header;
 
+use crate::results::{Column, Failure};
+use multibeam_reader::test::anchor;
+use multibeam_run_format::cause::Cause;
 use std::collections::BTreeMap;
 
 use multibeam_model::spec_text::matches_query;
@@ -62,6 +65,8 @@ pub enum Status {
 pub struct Row<'a> {
     /// The test's newest name.
     pub name: &'a str,
+    /// Its number among the tests of this name, from 1.
+    pub occurrence: u32,
     /// The test's classification.
     pub state: State,
     /// How often the test failed or needed retries, excluding consistent failures.
@@ -128,7 +133,7 @@ impl<'a> Series<'a> {
             };
             (row.state, row.flakes, row.results) = classifier.classify(row);
         }
-        rows.sort_by_key(|row| row.name);
+        rows.sort_by_key(|row| (row.name, row.occurrence));
         let mut series = Self {
             name,
             labels: &newest.labels,
@@ -152,6 +157,12 @@ impl<'a> Series<'a> {
     /// The index of the newest finished run.
     pub(crate) fn newest_finished_index(&self) -> Option<usize> {
         self.runs.iter().position(|run| run.state != RunState::Running)
+    }
+
+    /// The test with this [id](Row::id), and its index.
+    pub fn row(&self, id: (&str, u32)) -> Option<(usize, &Row<'a>)> {
+        let index = self.tests.binary_search_by(|row| row.id().cmp(&id)).ok()?;
+        Some((index, &self.tests[index]))
     }
 
     /// How many of the recent runs had no failures other than known ones.
@@ -206,6 +217,8 @@ fn recent_run_count(runs: &[ColumnHeader<'_>], limit: usize) -> usize {
 /// Builds a row for each test. If a test has several results in a run, the worst one is used.
 fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) -> Vec<Row<'a>> {
     let mut row_indices: Vec<Option<usize>> = vec![None; context.newest_names.len()];
+    // Few tests share their name, so only they are looked up in a map.
+    let mut namesakes: BTreeMap<(TextId, u32), Option<usize>> = BTreeMap::new();
     let mut rows: Vec<Row<'a>> = Vec::new();
     for (index, run) in runs.iter().enumerate() {
         let cells = run.iter().flat_map(|&entry| {
@@ -214,8 +227,12 @@ fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) ->
         });
         for (name, cell, entry) in cells {
             let Some(name) = context.newest_names.get(name.index()) else { continue };
-            let row = *row_indices[name.index()].get_or_insert_with(|| {
-                rows.push(Row::new(context.results, *name, runs.len()));
+            let slot = match cell.occurrence {
+                1 => &mut row_indices[name.index()],
+                occurrence => namesakes.entry((*name, occurrence)).or_default(),
+            };
+            let row = *slot.get_or_insert_with(|| {
+                rows.push(Row::new(context.results, *name, cell.occurrence, runs.len()));
                 rows.len() - 1
             });
             rows[row].is_suite_node &= cell.is_suite_node;
@@ -235,10 +252,11 @@ fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) ->
 
 impl<'a> Row<'a> {
     /// A row without results, which is what [`State::Untold`] means.
-    fn new(texts: &'a Results, name: TextId, runs: usize) -> Self {
+    fn new(texts: &'a Results, name: TextId, occurrence: u32, runs: usize) -> Self {
         let (name, cells) = (texts.text(name), vec![None; runs]);
         Self {
             name,
+            occurrence,
             state: State::Untold,
             flakes: 0,
             results: 0,
@@ -262,14 +280,36 @@ impl<'a> Row<'a> {
         (0..self.cells.len()).map(|run| self.outcome_at(run))
     }
 
-    /// The failure message in a run.
+    /// The message of the attempt that failed in a run.
     pub fn message(&self, run: usize) -> Option<&'a str> {
-        self.failure(run).map(|(original, _)| self.texts.text(original))
+        self.failure(run).map(|failure| self.texts.text(failure.message))
     }
 
-    /// The normalized failure message in a run: without the parts that vary between runs.
-    pub(crate) fn normalized_message(&self, run: usize) -> Option<&'a str> {
-        self.failure(run).map(|(_, normalized)| self.texts.text(normalized))
+    /// The cause of the attempt that failed in a run, if it is known.
+    pub fn cause(&self, run: usize) -> Option<&'a Cause> {
+        self.texts.cause(self.failure(run)?)
+    }
+
+    /// What identifies the test in its series.
+    pub fn id(&self) -> (&'a str, u32) {
+        (self.name, self.occurrence)
+    }
+
+    /// The column that has the test's result in a run, and the test's anchor in that column's HTML report.
+    pub(crate) fn place_in_report(
+        &self,
+        run: usize,
+        header: &ColumnHeader<'a>,
+    ) -> Option<(&'a Column, String)> {
+        let cell = self.cells.get(run).copied().flatten()?;
+        let entry = header
+            .entries
+            .iter()
+            .find(|entry| entry.cells.as_ptr_range().contains(&std::ptr::from_ref(cell)))?;
+        Some((
+            &entry.column,
+            anchor(&entry.column.directory, (self.texts.text(cell.test), cell.occurrence)),
+        ))
     }
 
     /// How long the test ran, in seconds, if that is known.
@@ -288,9 +328,9 @@ impl<'a> Row<'a> {
         self.is_listed && !self.inexcusable_runs.contains(&run)
     }
 
-    fn failure(&self, run: usize) -> Option<(TextId, TextId)> {
+    fn failure(&self, run: usize) -> Option<Failure> {
         match self.cells.get(run).copied().flatten()?.outcome {
-            Outcome::Failed(original, normalized) => Some((original, normalized)),
+            Outcome::Failed(failure) | Outcome::Retried(failure) => Some(failure),
             _ => None,
         }
     }

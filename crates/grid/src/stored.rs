@@ -110,10 +110,9 @@ fn digest(content: &[u8], version: &str) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_reader::outcomes::{Outcome, Target};
-
     use super::*;
     use crate::results::{Column, ColumnCopier};
+    use crate::tests::{add, passed};
 
     const NOW: i64 = 1_000 * MIN_FILE_AGE_NANOS;
 
@@ -126,10 +125,8 @@ mod tests {
         let mut cache = ResultsCache::default();
         for run in ["a", "b"] {
             let first_column = cache.results.len();
-            let mut target = Target::default();
-            target.add(format!("only in {run}"), Outcome::Passed);
-            target.add("in both".to_owned(), Outcome::Passed);
-            cache.results.add(Column { run: run.to_owned(), ..Column::default() }, &target);
+            let tests = passed(&[&format!("only in {run}"), "in both"]);
+            add(&mut cache.results, Column { run: run.to_owned(), ..Column::default() }, tests);
             cache.add(run, vec![file("run.json"), file("t/report.json")], first_column, NOW);
         }
         cache
@@ -189,10 +186,11 @@ mod tests {
         let mut copy = Results::default();
         ColumnCopier::new(&stored.results).copy(1..2, &mut copy);
         let mut expected = Results::default();
-        let mut target = Target::default();
-        target.add("in both".to_owned(), Outcome::Passed);
-        target.add("only in b".to_owned(), Outcome::Passed);
-        expected.add(Column { run: "b".to_owned(), ..Column::default() }, &target);
+        add(
+            &mut expected,
+            Column { run: "b".to_owned(), ..Column::default() },
+            passed(&["in both", "only in b"]),
+        );
         assert_eq!(copy, expected);
     }
 }

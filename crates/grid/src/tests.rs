@@ -5,10 +5,10 @@ mod page;
 mod strict;
 
 use crate::gate_report::GateReport;
+use multibeam_reader::{Outcome, Run, TargetRun, Test, TestRole};
 use std::collections::BTreeMap;
 
 use multibeam_model::SpecState;
-use multibeam_reader::outcomes::{Outcome, Target};
 
 use crate::TrendThresholds;
 use crate::digest::{Digest, TestClassification, Verdict};
@@ -17,33 +17,54 @@ use crate::notes::KnownFailureNotes;
 use crate::query::GridQuery;
 use crate::results::{Column, ColumnStatus, Results};
 use crate::series::{RunState, Series, State, Status};
-use crate::show::{badge, json, words};
+use crate::show::{badge, words};
 
 const DAY: i64 = 86_400_000_000_000;
+
+/// Adds a column with these tests.
+pub(crate) fn add(results: &mut Results, column: Column, mut tests: Vec<Test>) {
+    tests.sort_by(|a, b| a.id().cmp(&b.id()));
+    let (mut run, mut target) = (Run::default(), TargetRun::default());
+    (target.tests, target.end) = (tests, multibeam_reader::TargetRunStatus::NoFailure);
+    run.targets.push(target);
+    results.add_run(run, "");
+    results.columns.last_mut().unwrap().column = column;
+}
+
+/// Tests with these names that passed.
+pub(crate) fn passed(names: &[&str]) -> Vec<Test> {
+    names
+        .iter()
+        .map(|name| Test::new((*name).to_owned(), TestRole::Test, Outcome::Passed))
+        .collect()
+}
 
 /// Adds the results of a target. Each test has one letter per run, oldest first: `P` passed, `R` passed after failed
 /// attempts, `F` failed, `S` skipped, `-` absent.
 fn add_target(results: &mut Results, target: &str, tests: &[(&str, &str)]) {
     let runs = tests.iter().map(|(_, letters)| letters.len()).max().unwrap();
     for run in 0..runs {
-        let mut outcomes = Target::default();
+        let mut outcomes = Vec::new();
         for (test, letters) in tests {
             let message = format!("late after {run}s <b> \u{1b}[1m");
             let outcome = match letters.as_bytes()[run] {
                 b'P' => Outcome::Passed,
                 b'R' => Outcome::Flaked,
-                b'F' => Outcome::Failed { state: SpecState::Failed, message },
-                b'S' => Outcome::Skipped,
+                b'F' => Outcome::failure(SpecState::Failed),
+                b'S' => Outcome::SKIPPED,
                 _ => continue,
             };
-            outcomes.add((*test).to_owned(), outcome);
+            outcomes.push(
+                Test::new((*test).to_owned(), TestRole::Test, outcome).with_failure(&message, None),
+            );
         }
         let mut labels = BTreeMap::new();
         if let Some((cni, mode)) = target.split_once('-') {
             labels = [("cni", cni), ("mode", mode)].map(|(k, v)| (k.into(), v.into())).into();
         }
         let suite = format!("v1.36.{}", run / 2);
-        results.add(
+        add(
+            results,
             Column {
                 run: format!("r{}", run + 1),
                 target: target.to_owned(),
@@ -52,7 +73,7 @@ fn add_target(results: &mut Results, target: &str, tests: &[(&str, &str)]) {
                 facts: BTreeMap::from([("suite".to_owned(), suite)]),
                 ..Column::default()
             },
-            &outcomes,
+            outcomes,
         );
     }
 }
@@ -78,6 +99,13 @@ fn with_queried_grid(
 
 fn with_grid(results: &Results, check: impl FnOnce(&Grid<'_>, &Digest)) {
     with_queried_grid(results, &GridQuery::default(), "", check);
+}
+
+fn with_gate_report(results: &Results, notes: &str, check: impl FnOnce(&Grid<'_>, GateReport)) {
+    let now = results.columns().map(|column| column.started).max().unwrap();
+    let (query, notes) = (GridQuery::default(), KnownFailureNotes::read(notes, now).unwrap());
+    let grid = Grid::new(results, &query, &notes, TrendThresholds::default(), now);
+    check(&grid, GateReport::new(&grid, results, &query, &notes));
 }
 
 fn states<'a>(series: &'a Series<'a>) -> Vec<(&'a str, State, usize, usize)> {
@@ -195,7 +223,11 @@ fn a_broken_run_says_nothing_about_its_tests() {
     with_grid(&results_of(&borrowed(&tests)), |grid, digest| {
         assert_eq!((grid.series[0].status, digest.verdict), (Status::Broken, Verdict::Unknown));
         let expected = "(t: 9 of 10 tests failed)";
-        assert!(words::verdict(digest).contains(expected), "{}", words::verdict(digest));
+        assert!(
+            words::verdict(digest).text().contains(expected),
+            "{}",
+            words::verdict(digest).text()
+        );
     });
 }
 
@@ -264,10 +296,6 @@ fn a_run_with_few_tests_or_problems_of_its_own_is_not_good() {
         let expected = RunState::Incomplete("it has only 1 of 3 tests".to_owned());
         assert_eq!((&grid.series[0].runs[0].state, grid.series[0].last_good), (&expected, Some(1)));
     });
-    let mut passed = Target::default();
-    for test in ["x", "y", "z"] {
-        passed.add(test.to_owned(), Outcome::Passed);
-    }
     let ends = [
         (ColumnStatus::Running, RunState::Running),
         (ColumnStatus::Failed, RunState::Incomplete("it failed outside of its tests".to_owned())),
@@ -281,7 +309,7 @@ fn a_run_with_few_tests_or_problems_of_its_own_is_not_good() {
     for (day, (end, expected)) in (3..).zip(ends) {
         let (run, target) = (format!("r{day}"), "t".to_owned());
         let column = Column { run, target, end, started: day * DAY, ..Column::default() };
-        results.add(column, &passed);
+        add(&mut results, column, passed(&["x", "y", "z"]));
         with_grid(&results, |grid, _| assert_eq!(grid.series[0].runs[0].state, expected));
     }
     // The run of the third day did not end in a whole day.
@@ -289,7 +317,7 @@ fn a_run_with_few_tests_or_problems_of_its_own_is_not_good() {
     with_grid(&results, |grid, _| assert_eq!(grid.series[0].runs[3].state, lost));
     let (end, started) = (ColumnStatus::Incomplete("no cluster".to_owned()), 9 * DAY);
     let column = Column { target: "t".to_owned(), end, started, ..Column::default() };
-    results.add(column, &Target::default());
+    add(&mut results, column, Vec::new());
     let expected = RunState::Broken("no cluster".to_owned());
     with_grid(&results, |grid, _| assert_eq!(grid.series[0].runs[0].state, expected));
 }
@@ -365,34 +393,34 @@ fn results_that_are_found_twice_count_once() {
 
 #[test]
 fn all_formats_report_the_findings_and_escape_markup() {
-    with_grid(&matrix(), |grid, digest| {
-        let markdown = GateReport::from(digest).render_markdown();
+    with_gate_report(&matrix(), "", |grid, report| {
+        let markdown = report.render_markdown();
         for expected in [
             "## 1 test has started failing consistently\n",
             "### 1 test fails consistently: `mode=ipvs`\n",
             "- `[sig-net] serves <x>`\n",
             "```text\nlate after 3s <b>\n```",
-            "| `cilium-ipvs` | failing | `r4` | `r1` | `suite: v1.36.0 → v1.36.1` |\n",
-            "- `flaky` in `calico-ipvs`: `failed 1 of 4 times`\n",
+            "| `cilium-ipvs` | `failing` | `r4` | `r1` | `suite: v1.36.0 → v1.36.1` |\n",
+            "- `flaky`\n  - `in calico-ipvs: flaky: failed 1 of 4 times`\n",
         ] {
             assert!(markdown.contains(expected), "{expected:?} in\n{markdown}");
         }
-        let github = GateReport::from(digest).github_annotations();
+        let github = report.github_annotations();
         let expected = "::error title=calico-ipvs%3A [sig-net] serves <x>::failed 3 times since r2%0Alate after 3s <b>\n";
         assert!(github.starts_with(expected), "{github}");
         assert!(github.ends_with("\n1 test has started failing consistently\n"), "{github}");
-        let junit = GateReport::from(digest).render_junit(grid);
+        let junit = report.render_junit(grid);
         assert_eq!(
             junit.matches("<failure message=\"failed 3 times since r2\">").count(),
             2,
             "{junit}"
         );
         assert!(junit.contains("name=\"[sig-net] serves &lt;x&gt;\""), "{junit}");
-        let json: serde_json::Value = serde_json::from_str(&json::grid(grid)).unwrap();
+        let json: serde_json::Value = serde_json::from_str(&report.grid_json(grid)).unwrap();
         let test = &json["targets"][1]["tests"][0];
         assert_eq!((&test["results"], &test["state"]), (&"FFFP".into(), &"steady".into()));
         assert_eq!(test["messages"]["r4"], "late after 3s <b>");
-        let badge = badge::write(grid, digest);
+        let badge = badge::write(grid, &report.digest);
         assert!(badge.contains("<title>6 targets: 2 failing</title>"), "{badge}");
         for text in [markdown, github, junit, badge] {
             assert!(!text.contains('\u{1b}'));

@@ -1,24 +1,22 @@
 //! Breaks down a target's results by cluster, and detects failures that concentrate on one cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_model::round::Round;
-use multibeam_model::run::RunMode;
+use multibeam_html::document::{Block, Document, Phrase};
 use multibeam_model::spec_text::collapse_white_space;
-use multibeam_run_format::run_json::{LostAttemptJson, SessionJson};
-use multibeam_run_format::summary::Interruption;
+use multibeam_reader::{Outcome, Run, TargetRun, TestRole};
+use multibeam_run_format::run_json::{LostAttemptJson, RunJson, TargetJson};
 use multibeam_run_format::triage::UncheckedSkips;
-use multibeam_run_format::{RunJson, TargetJson};
-use multibeam_text::{count, join_with_and};
+use multibeam_text::{Role, count, fit_middle, fit_to_width, join_with_and};
 use serde::Serialize;
-
-use crate::reading::{ExecutionOutcome, SpecExecution};
 
 /// Fewer failures than this may fall on one cluster by chance.
 const MIN_CONCENTRATED_FAILURES: u32 = 3;
 
 /// A cluster is reported if its failure rate is this many times that of the other clusters.
 const MIN_FAILURE_RATE_RATIO: u64 = 4;
+const MAX_NAME_WIDTH: usize = 40;
+const MAX_STATE_WIDTH: usize = 100;
 
 /// A target's results, broken down by cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -27,6 +25,9 @@ pub struct ClusterBreakdown {
     pub target: String,
     /// One row per cluster, including clusters that ran nothing.
     pub clusters: Vec<ClusterRow>,
+    /// Whether a spec counts for several clusters.
+    #[serde(skip)]
+    has_repeats: bool,
 }
 
 /// One cluster's share of a target's results.
@@ -50,112 +51,73 @@ pub struct ClusterRow {
     has_run_suite: bool,
 }
 
-/// A failure of a spec in another attempt than the one whose report is shown.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FurtherFailure {
-    pub(crate) name: String,
-    /// The index of the spec's report in its file.
-    pub(crate) position: usize,
-    /// The number of the failure's session, minus that of the report's session.
-    pub(crate) session_offset: i64,
-}
-
-/// The session (Ginkgo run on one cluster) of the report at `position`. A file lists reports in the order of sessions.
-fn session_at(target: &TargetJson, position: usize) -> Option<&SessionJson> {
-    let mut end = 0_usize;
-    target.sessions.iter().find(|session| {
-        end = end.saturating_add(session.reports.unwrap_or_default());
-        position < end
-    })
-}
-
-/// The cluster on which a spec or suite node ran.
-pub(crate) fn cluster_of<'a>(target: &'a TargetJson, execution: &SpecExecution) -> Option<&'a str> {
-    session_at(target, execution.position).map(|session| session.cluster.as_str())
-}
-
 impl ClusterBreakdown {
-    /// Returns a breakdown for each target of a run, or nothing if no target has several clusters.
-    pub fn for_run<'a>(
+    /// Returns a breakdown for each target of a run, or nothing if no target has several clusters. Older results, which
+    /// do not say where specs ran, have none.
+    ///
+    /// A spec that skips itself is tried on the other clusters of its job, but only one report is kept. It counts for
+    /// each of them, except for the `unchecked` ones. `None` counts only the reports.
+    pub fn for_run(
         run: &RunJson,
-        executions: impl IntoIterator<Item = &'a [SpecExecution]>,
+        results: &Run,
+        unchecked: Option<&[UncheckedSkips]>,
     ) -> Vec<Self> {
-        let break_down = |(target, executions)| {
-            Self::for_target(target, executions, &Interruption::from_run_json(run, target))
-        };
-        let breakdowns = Vec::from_iter(run.targets.iter().zip(executions).filter_map(break_down));
+        let targets = run.targets.iter().zip(&results.targets);
+        let targets = targets
+            .filter(|(target, _)| target.sessions.iter().all(|session| session.reports.is_some()));
+        let breakdowns = Vec::from_iter(targets.map(|(target, results)| {
+            let mut seen = BTreeSet::new();
+            let names = target.clusters.iter().filter(|name| seen.insert(*name));
+            let mut clusters =
+                Vec::from_iter(names.map(|name| ClusterRow::for_cluster(name, target, results)));
+            if let Some(unchecked) = unchecked {
+                let name = run.target_round(target).target;
+                share_skips(
+                    &mut clusters,
+                    target,
+                    unchecked.iter().filter(|skips| skips.target == name),
+                );
+            }
+            let counts = results.counts();
+            let counted: u32 = clusters.iter().map(|row| row.failed + row.skipped).sum();
+            let has_repeats = counted > counts.failed + counts.lost + counts.skipped;
+            Self { target: target.name.clone(), clusters, has_repeats }
+        }));
         if breakdowns.iter().any(Self::has_several_clusters) { breakdowns } else { Vec::new() }
     }
 
-    /// `None` for older results, which do not say where specs ran.
-    fn for_target(
-        target: &TargetJson,
-        executions: &[SpecExecution],
-        interruption: &Interruption,
-    ) -> Option<Self> {
-        if target.sessions.iter().any(|session| session.reports.is_none()) {
-            return None;
-        }
-        let interrupted = target
-            .failures
+    /// The results of all `targets` as a table, and a remark if its sums exceed the run's counts.
+    pub fn table(targets: &[Self]) -> Document {
+        let rows = targets.iter().flat_map(|target| {
+            target.clusters.iter().map(|row| {
+                let numbers = [row.passed, row.failed, row.skipped, row.lost]
+                    .map(|number| number.to_string());
+                let names =
+                    [&row.name, &target.target].map(|name| fit_middle(name, MAX_NAME_WIDTH));
+                names
+                    .into_iter()
+                    .chain(numbers)
+                    .chain([fit_to_width(&row.state, MAX_STATE_WIDTH)])
+                    .collect()
+            })
+        });
+        let titles = ["cluster", "target", "passed", "failed", "skipped", "lost", "state"]
+            .map(str::to_owned);
+        let table = (!targets.is_empty())
+            .then(|| Block::Table("Results by cluster", titles.to_vec(), rows.collect()));
+        let remark = Phrase::words(
+            "a spec that failed or skipped itself on several clusters counts for each of them",
+        );
+        let remark = targets
             .iter()
-            .filter(|entry| interruption.was_merely_interrupted(&entry.spec, entry.state));
-        let interrupted =
-            BTreeSet::from_iter(interrupted.map(|entry| collapse_white_space(&entry.spec)));
-        let executions =
-            Vec::from_iter(executions.iter().filter(|executions| {
-                !interrupted.contains(&collapse_white_space(&executions.name))
-            }));
-        let mut seen = BTreeSet::new();
-        let names = target.clusters.iter().filter(|name| seen.insert(*name));
-        let clusters =
-            names.map(|name| ClusterRow::for_cluster(name, target, &executions)).collect();
-        Some(Self { target: target.name.clone(), clusters })
+            .any(|target| target.has_repeats)
+            .then_some(Block::Paragraph(Role::Dim, remark));
+        Document { blocks: table.into_iter().chain(remark).collect(), rest: "" }
     }
 
     /// Whether the target has several clusters.
     pub fn has_several_clusters(&self) -> bool {
         self.clusters.len() > 1
-    }
-
-    /// A spec that skips itself is retried on the other clusters, but only one report is kept. This counts the skip for
-    /// every cluster that attempted the spec. `unchecked` says how many skipped specs each cluster never attempted.
-    pub fn count_skips_per_cluster(
-        &mut self,
-        unchecked: &[UncheckedSkips],
-        mode: Option<&RunMode>,
-    ) {
-        let target = Round::parse(mode, &self.target).target;
-        let total_skipped: u32 = self.clusters.iter().map(|row| row.skipped).sum();
-        for row in self.clusters.iter_mut().filter(|row| row.has_run_suite) {
-            let unattempted =
-                unchecked.iter().find(|skips| skips.target == target && skips.cluster == row.name);
-            let specs = unattempted
-                .map_or(0, |unattempted| u32::try_from(unattempted.specs).unwrap_or(u32::MAX));
-            row.skipped = row.skipped.max(total_skipped.saturating_sub(specs));
-        }
-    }
-
-    /// Counts a spec's failure for each cluster on which it happened.
-    pub fn count_further_failures(&mut self, target: &TargetJson, failures: &[FurtherFailure]) {
-        for FurtherFailure { name, position, session_offset } in failures {
-            let shown = session_at(target, *position).map(|session| i64::from(session.session));
-            let number = shown.and_then(|shown| shown.checked_add(*session_offset));
-            let session = target.sessions.iter().find(|other| Some(other.session.into()) == number);
-            let row = session.and_then(|session| {
-                self.clusters.iter_mut().find(|row| row.name == session.cluster)
-            });
-            if let Some(row) = row {
-                row.failed += u32::from(row.failures.insert(collapse_white_space(name)));
-            }
-        }
-    }
-
-    /// The clusters on which a spec or suite node failed.
-    pub fn failing_clusters(&self, name: &str) -> Vec<&str> {
-        let name = collapse_white_space(name);
-        let failing = self.clusters.iter().filter(|row| row.failures.contains(&name));
-        failing.map(|row| row.name.as_str()).collect()
     }
 
     /// A sentence for each cluster that has far more than its share of the failures.
@@ -194,20 +156,53 @@ impl ClusterBreakdown {
     }
 }
 
+/// Counts the skips of each job for all of its clusters that ran the suite.
+fn share_skips<'a>(
+    rows: &mut [ClusterRow],
+    target: &TargetJson,
+    unchecked: impl Iterator<Item = &'a UncheckedSkips> + Clone,
+) {
+    let job = |row: &ClusterRow| {
+        target
+            .sessions
+            .iter()
+            .find(|session| session.cluster == row.name)
+            .and_then(|session| session.job)
+    };
+    let mut skipped: BTreeMap<Option<usize>, u32> = BTreeMap::new();
+    rows.iter().for_each(|row| *skipped.entry(job(row)).or_default() += row.skipped);
+    for row in rows.iter_mut().filter(|row| row.has_run_suite) {
+        let untried = unchecked.clone().find(|skips| skips.cluster == row.name);
+        let untried = untried.map_or(0, |skips| u32::try_from(skips.specs).unwrap_or(u32::MAX));
+        row.skipped = row.skipped.max(skipped[&job(row)].saturating_sub(untried));
+    }
+}
+
 impl ClusterRow {
-    fn for_cluster(name: &str, target: &TargetJson, ran: &[&SpecExecution]) -> Self {
+    fn for_cluster(name: &str, target: &TargetJson, results: &TargetRun) -> Self {
         let mut row = Self { name: name.to_owned(), ..Self::default() };
         let mut has_failed_suite_node = false;
-        for ran in ran.iter().filter(|ran| cluster_of(target, ran) == Some(name)) {
-            match (ran.is_node, ran.how) {
-                (true, outcome) => has_failed_suite_node |= outcome == ExecutionOutcome::Failed,
-                (false, ExecutionOutcome::Passed) => row.passed += 1,
-                (false, ExecutionOutcome::Skipped) => row.skipped += 1,
-                (false, ExecutionOutcome::Failed) => row.failed += 1,
+        for test in &results.tests {
+            let here =
+                test.attempts.iter().filter(|attempt| attempt.cluster.as_deref() == Some(name));
+            let mut outcomes = here.map(|attempt| &attempt.outcome);
+            // A spec's last attempt there decides. A suite node has one in each process.
+            let is_spec = test.role == TestRole::Test;
+            let outcome = if is_spec {
+                outcomes.next_back()
+            } else {
+                outcomes.max_by_key(|outcome| outcome.severity())
+            };
+            match (is_spec, outcome) {
+                (true, Some(Outcome::Passed)) => row.passed += 1,
+                (true, Some(Outcome::Skipped(_))) => row.skipped += 1,
+                (_, Some(Outcome::Failed { .. })) => {
+                    row.failed += u32::from(is_spec);
+                    has_failed_suite_node |= !is_spec;
+                    row.failures.insert(collapse_white_space(&test.name));
+                }
+                _ => {}
             }
-            row.failures.extend(
-                (ran.how == ExecutionOutcome::Failed).then(|| collapse_white_space(&ran.name)),
-            );
         }
         let is_here = |lost: &LostAttemptJson| lost.cluster.as_deref() == Some(name);
         row.lost = target.lost_attempts.iter().map(|lost| u32::from(is_here(lost))).sum();
@@ -236,44 +231,58 @@ impl ClusterRow {
 
 #[cfg(test)]
 mod tests {
+    use multibeam_model::SpecState;
+    use multibeam_reader::Test;
+    use multibeam_reader::attempt::Attempt;
     use serde_json::json;
 
     use super::*;
 
-    /// The breakdown of three clusters: `east` and `west` with these results, and `north` without any.
-    fn by_cluster(east: &[ExecutionOutcome], west: &[ExecutionOutcome]) -> ClusterBreakdown {
+    /// The breakdown of three clusters: `east` and `west` with one letter for each result, and `north` without any.
+    /// `jobs` says in which job of a merge the first two ran.
+    fn breakdown(
+        east: &str,
+        west: &str,
+        jobs: [usize; 2],
+        unchecked: Option<&[UncheckedSkips]>,
+    ) -> ClusterBreakdown {
         let target = serde_json::from_value(json!({
             "name": "t", "dir": "t", "labels": {}, "clusters": ["east", "west", "north"],
             "failures": [{"spec": "gone", "state": "interrupted", "cause": "lost"}],
             "sessions": [
-                {"session": 1, "cluster": "east", "reports": east.len()},
-                {"session": 2, "cluster": "west", "reports": west.len()},
+                {"session": 1, "cluster": "east", "reports": east.len(), "job": jobs[0]},
+                {"session": 2, "cluster": "west", "reports": west.len(), "job": jobs[1]},
             ],
             "lostAttempts": [{
                 "attempt": "t0g1#1", "specs": ["gone"], "process": "s2p1", "worker": "w", "cluster": "west",
                 "cause": "lost", "reported": [], "final": true,
             }],
         }));
-        let ran = east.iter().chain(west).enumerate().map(|(position, &how)| SpecExecution {
-            name: format!("spec  {position}"),
-            position,
-            process: 1,
-            from: 0,
-            to: 1,
-            how,
-            is_node: false,
-            is_serial: false,
+        let ran = east
+            .chars()
+            .map(|letter| ("east", letter))
+            .chain(west.chars().map(|letter| ("west", letter)));
+        let tests = ran.enumerate().map(|(number, (cluster, letter))| {
+            let outcome = match letter {
+                'P' => Outcome::Passed,
+                'S' => Outcome::SKIPPED,
+                _ => Outcome::failure(SpecState::Failed),
+            };
+            let mut test = Test::new(format!("spec  {number}"), TestRole::Test, outcome.clone());
+            test.attempts = vec![Attempt::new(outcome, Vec::new())];
+            test.attempts[0].cluster = Some(cluster.to_owned());
+            test
         });
+        let mut results = Run::default();
+        results.targets.push(TargetRun::default());
+        results.targets[0].tests = tests.collect();
         let run = RunJson { targets: vec![target.unwrap()], ..RunJson::default() };
-        ClusterBreakdown::for_run(&run, [&Vec::from_iter(ran)[..]]).remove(0)
+        ClusterBreakdown::for_run(&run, &results, unchecked).remove(0)
     }
 
     #[test]
     fn every_cluster_has_a_row_and_every_failure_a_cluster() {
-        let breakdown = by_cluster(
-            &[ExecutionOutcome::Passed, ExecutionOutcome::Skipped],
-            &[ExecutionOutcome::Failed],
-        );
+        let breakdown = breakdown("PS", "F", [0, 0], None);
         let rows = breakdown
             .clusters
             .iter()
@@ -286,46 +295,37 @@ mod tests {
                 ("north", [0; 4], "never used")
             ]
         );
-        assert_eq!(
-            [breakdown.failing_clusters("spec 2"), breakdown.failing_clusters("gone")],
-            [["west"], ["west"]]
-        );
-        assert!(breakdown.failing_clusters("spec 0").is_empty());
+        assert_eq!(Vec::from_iter(&breakdown.clusters[1].failures), ["gone", "spec 2"]);
+        assert!(breakdown.clusters[0].failures.is_empty());
     }
 
     #[test]
-    fn a_skip_is_not_counted_for_a_cluster_that_never_attempted_the_spec() {
-        let (target, cluster) = ("t".to_owned(), "west".to_owned());
-        let mut breakdown =
-            by_cluster(&[ExecutionOutcome::Skipped; 3], &[ExecutionOutcome::Passed]);
-        breakdown.count_skips_per_cluster(&[UncheckedSkips { target, cluster, specs: 2 }], None);
-        assert_eq!(Vec::from_iter(breakdown.clusters.iter().map(|row| row.skipped)), [3, 1, 0]);
+    fn a_skip_counts_only_for_the_clusters_that_attempted_the_spec() {
+        let skipped = |jobs, unchecked| {
+            let breakdown = breakdown("SSS", "P", jobs, Some(unchecked));
+            (
+                Vec::from_iter(breakdown.clusters.iter().map(|row| row.skipped)),
+                breakdown.has_repeats,
+            )
+        };
+        let unchecked =
+            [UncheckedSkips { target: "t".to_owned(), cluster: "west".to_owned(), specs: 2 }];
+        assert_eq!(skipped([0, 0], &unchecked), (vec![3, 1, 0], true));
+        assert_eq!(skipped([0, 1], &[]), (vec![3, 0, 0], false));
     }
 
     #[test]
     fn only_a_far_higher_rate_is_a_finding() {
-        let findings = |east: &[ExecutionOutcome], west: &[ExecutionOutcome]| {
-            by_cluster(east, west).describe_concentrated_failures()
+        let findings = |east: &str, west: &str| {
+            breakdown(east, west, [0, 0], None).describe_concentrated_failures()
         };
         assert_eq!(
-            findings(&[ExecutionOutcome::Passed; 18], &[ExecutionOutcome::Failed; 6]),
+            findings(&"P".repeat(18), "FFFFFF"),
             ["all 6 failures were on cluster west; east passed 18 of 18 specs"]
         );
-        assert!(
-            findings(&[ExecutionOutcome::Skipped; 3], &[ExecutionOutcome::Passed; 4]).is_empty(),
-            "both skipped those"
-        );
-        assert!(
-            findings(&[ExecutionOutcome::Failed; 18], &[ExecutionOutcome::Failed; 6]).is_empty(),
-            "it fails everywhere"
-        );
-        assert!(
-            findings(&[ExecutionOutcome::Passed], &[ExecutionOutcome::Failed; 6]).is_empty(),
-            "east ran too little"
-        );
-        assert!(
-            findings(&[ExecutionOutcome::Passed; 18], &[ExecutionOutcome::Failed; 2]).is_empty(),
-            "that may be chance"
-        );
+        assert!(findings("SSS", "PPPP").is_empty(), "both skipped those");
+        assert!(findings(&"F".repeat(18), "FFFFFF").is_empty(), "it fails everywhere");
+        assert!(findings("P", "FFFFFF").is_empty(), "east ran too little");
+        assert!(findings(&"P".repeat(18), "FF").is_empty(), "that may be chance");
     }
 }

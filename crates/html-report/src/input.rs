@@ -1,49 +1,26 @@
 //! The input data of a run's HTML report.
 
-use multibeam_reader::roster::OmittedSpecs;
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
-use multibeam_reader::outcomes::{Run as Outcomes, Target as TargetOutcomes};
-use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
+use multibeam_reader::Run;
 use multibeam_run_format::RunJson;
 
-use crate::clusters::ClusterBreakdown;
-use crate::evidence::TargetEvidence;
-use crate::reading::ReportedResults;
-
 /// All data about a run that the HTML report shows.
-#[derive(Clone, Debug)]
-pub struct Run {
+#[derive(Debug, Default)]
+pub struct ReportInput {
     /// The contents of `run.json`.
     pub summary: RunJson,
+    /// The results, with the targets in the same order as in `summary`.
+    pub results: Run,
+    /// Whether the results of each target prove conformance; `None` if they are not conformance results.
+    pub certificates: Vec<Option<Certificate>>,
     /// The planned schedule and the times of incidents; empty if unknown.
     pub timeline: Timeline,
-    /// The targets, in the same order as in `summary`.
-    pub targets: Vec<Target>,
-    /// The outcomes of earlier runs, which show when a spec started failing.
-    pub earlier: Vec<Outcomes>,
+    /// Earlier runs, which show when a spec started failing.
+    pub earlier: Vec<Run>,
     /// Shell commands for this run; `None` for other tools' results, and empty for a merged run.
     pub commands: Option<Commands>,
-}
-
-/// All data about a target that the HTML report shows.
-#[derive(Clone, Debug, Default)]
-pub struct Target {
-    /// The results from the target's Ginkgo report.
-    pub reported: ReportedResults,
-    /// The diagnostics that workers collected from the target's clusters.
-    pub evidence: TargetEvidence,
-    /// Whether the results prove conformance; `None` if they are not conformance results.
-    pub certificate: Option<Certificate>,
-    /// The Kubernetes version of the target's suite, if known.
-    pub version: Option<String>,
-    /// The tag of that version in Kubernetes' repository.
-    pub tag: Option<String>,
-    /// The specs that did not run.
-    pub omissions: OmittedSpecs,
 }
 
 /// Commands that users can paste into a shell. Each is a prefix, to which a spec's name is appended.
@@ -107,44 +84,9 @@ pub struct Problem {
     pub findings: Vec<String>,
 }
 
-impl Run {
-    /// Changes a target's verdict to incomplete if its results do not support the stored verdict: it "passed" although
-    /// all specs were skipped, or "failed" although no failure was reported. For results that Multibeam has not
-    /// evaluated itself.
-    pub(crate) fn with_corrected_verdicts(&self) -> Cow<'_, Self> {
-        let mut run = Cow::Borrowed(self);
-        for (index, (summary, target)) in self.summary.targets.iter().zip(&self.targets).enumerate()
-        {
-            let stated = match summary.verdict {
-                Some(Verdict::Passed) => ReportedRunStatus::Passed,
-                Some(Verdict::Failed) if target.reported.failures.is_empty() => {
-                    ReportedRunStatus::Failed
-                }
-                _ => continue,
-            };
-            if let TargetRunStatus::Incomplete(reason) =
-                target.reported.outcomes.final_status(stated)
-            {
-                let summary = &mut run.to_mut().summary;
-                summary.targets[index].verdict = Some(Verdict::Incomplete);
-                summary.targets[index].cause.get_or_insert_with(|| reason.to_string());
-                summary.verdict = summary.verdict.map(|verdict| verdict.max(Verdict::Incomplete));
-            }
-        }
-        run
-    }
-
-    /// The results by cluster; empty unless a target has several clusters.
-    pub fn cluster_breakdowns(&self) -> Vec<ClusterBreakdown> {
-        ClusterBreakdown::for_run(
-            &self.summary,
-            self.targets.iter().map(|target| &target.reported.ran[..]),
-        )
-    }
-
-    /// The outcomes of the run's specs, for comparisons.
-    pub fn outcomes(&self) -> Outcomes {
-        let outcomes = self.targets.iter().map(|target| target.reported.outcomes.clone());
-        Outcomes::of(&self.summary, outcomes.collect::<Vec<TargetOutcomes>>())
+impl ReportInput {
+    /// The certificate of the target with this index.
+    pub(crate) fn certificate(&self, target: usize) -> Option<&Certificate> {
+        self.certificates.get(target)?.as_ref()
     }
 }

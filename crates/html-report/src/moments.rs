@@ -1,9 +1,12 @@
 //! Detects outages: periods in which nearly every spec failed on an otherwise healthy cluster.
 
-use crate::reading::{ExecutionOutcome, SpecExecution};
+use crate::timeline::SpecExecution;
+use multibeam_html::State;
 
 /// The fewest failed specs that count as an outage.
 const MIN_FAILURES: usize = 4;
+/// Specs that fail within less time than this are neighbours, and show no outage.
+const MIN_OUTAGE_NANOS: i64 = 1_000_000_000;
 
 /// At most one in this many specs that finished during an outage may have passed.
 const MIN_SPECS_PER_PASS: usize = 5;
@@ -30,8 +33,8 @@ pub(crate) fn find_outages<'a>(
 ) -> Vec<SuspectedOutage> {
     let mut specs: Vec<(i64, bool)> = ran
         .into_iter()
-        .filter(|ran| !ran.is_node && ran.how != ExecutionOutcome::Skipped)
-        .map(|ran| (ran.to, ran.how == ExecutionOutcome::Failed))
+        .filter(|ran| !ran.is_node && matches!(ran.how, State::Passed | State::Failed))
+        .map(|ran| (ran.to, ran.how == State::Failed))
         .collect();
     specs.sort_unstable();
     let passed = specs.iter().filter(|(_, failed)| !failed).count();
@@ -42,7 +45,9 @@ pub(crate) fn find_outages<'a>(
             Some((failed, ended)) => {
                 let (from, to) = (specs[start].0, specs[start + ended - 1].0);
                 let passed_outside = passed - (ended - failed);
-                if passed_outside >= MIN_OUTSIDE_PASSES_PER_FAILURE * failed {
+                if to - from >= MIN_OUTAGE_NANOS
+                    && passed_outside >= MIN_OUTSIDE_PASSES_PER_FAILURE * failed
+                {
                     outages.push(SuspectedOutage { from, to, failed, ended });
                 }
                 start += ended;
@@ -86,19 +91,24 @@ mod tests {
                 position: 0,
                 process: 1,
                 from: 0,
-                to: at,
-                how: if letter == 'F' {
-                    ExecutionOutcome::Failed
-                } else {
-                    ExecutionOutcome::Passed
-                },
+                to: at * MIN_OUTAGE_NANOS,
+                how: if letter == 'F' { State::Failed } else { State::Passed },
                 is_node: false,
                 is_serial: false,
+                session: None,
+                link: None,
             })
             .collect();
         find_outages(&ran)
             .into_iter()
-            .map(|outage| (outage.from, outage.to, outage.failed, outage.ended))
+            .map(|outage| {
+                (
+                    outage.from / MIN_OUTAGE_NANOS,
+                    outage.to / MIN_OUTAGE_NANOS,
+                    outage.failed,
+                    outage.ended,
+                )
+            })
             .collect()
     }
 

@@ -1,24 +1,29 @@
-//! Explains why specs did not run, for a run's summary and HTML report.
+//! Finds the terms of the user's filters that match no spec, for a run's summary and HTML report.
 
-use multibeam_compare::gaps::skipped_by_reason;
 use multibeam_ginkgo::argv::given::take_flag_values;
-use multibeam_reader::roster::{OmittedSpecs, SpecRoster};
-use multibeam_run_format::{RunJson, TargetJson};
+use multibeam_reader::TargetRun;
+use multibeam_reader::roster::{SpecPatternMatcher, split_alternatives};
+use multibeam_run_format::run_json::{RunJson, TargetJson};
 
-/// The specs of a target that skipped themselves, and the terms of the user's filters that match no spec. `roster`
-/// lists the suite's selected and filtered specs.
-pub fn find_omissions(run: &RunJson, target: &TargetJson, roster: &SpecRoster) -> OmittedSpecs {
+/// A sentence for each `|`-separated term of a target's focus or skip that matches no spec of its suite.
+pub fn unmatched_filters(run: &RunJson, target: &TargetJson, results: &TargetRun) -> Vec<String> {
+    let roster = &results.roster;
+    let selected = || results.specs().filter(|test| test.is_listed).map(|test| &test.name);
+    let all_specs = || selected().chain(&roster.filtered).chain(&roster.pending);
     // Modes and reruns generate their own patterns, which the user did not write.
     let has_user_filters = run.mode.is_none() && run.rerun_of.is_none();
-    let is_roster_complete =
-        target.verdict.is_some() && !(roster.selected.is_empty() && roster.filtered.is_empty());
+    let is_listed = target.verdict.is_some() && all_specs().next().is_some();
+    let is_unmatched = |term: &&str| {
+        let matcher = SpecPatternMatcher::new(term, &roster.filters.description);
+        matcher.is_some_and(|matcher| !all_specs().any(|name| matcher.matches(name)))
+    };
     let mut unmatched = Vec::new();
-    for suite in target.suite.iter().filter(|_| has_user_filters && is_roster_complete) {
+    for suite in target.suite.iter().filter(|_| has_user_filters && is_listed) {
         for filter in ["focus", "skip"] {
             for pattern in
                 take_flag_values(&mut suite.arguments.clone(), &[&format!("ginkgo.{filter}")])
             {
-                let terms = roster.unmatched_terms(&pattern).into_iter();
+                let terms = split_alternatives(&pattern).into_iter().filter(is_unmatched);
                 unmatched
                     .extend(terms.map(|term| format!("the {filter} `{term}` matches no spec")));
             }
@@ -26,5 +31,5 @@ pub fn find_omissions(run: &RunJson, target: &TargetJson, roster: &SpecRoster) -
     }
     unmatched.sort();
     unmatched.dedup();
-    OmittedSpecs { skipped: skipped_by_reason(roster), unmatched_term_warnings: unmatched }
+    unmatched
 }

@@ -1,10 +1,10 @@
 //! Renders the HTML report of a run.
 
 mod budget;
-mod certificate;
+pub mod certificate;
 mod clusters;
 mod failures;
-pub(crate) mod formatting;
+pub mod formatting;
 mod losses;
 mod omissions;
 mod plugins;
@@ -14,6 +14,8 @@ mod tests;
 mod times;
 mod triage;
 
+use crate::timeline::executions;
+use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_html::{Markup, Page, State, badge, html, short_duration};
@@ -26,46 +28,47 @@ use multibeam_run_format::summary::{RunState, Summary, resumed_suffix};
 use multibeam_run_format::triage::Triage;
 use multibeam_text::{escape_unprintable, shorten, to_sentence};
 
-use crate::causes::{Cause, FailureCategory, group_failures_by_cause};
 use crate::clusters::ClusterBreakdown;
-use crate::input::Run;
+use crate::input::ReportInput;
 use crate::stored;
 use formatting::{count, format_date_time, join_with_and, render_message};
 
 /// CSS specific to this report.
 const STYLE: &str = include_str!("page/style.css");
 
-/// The maximum number of failures that get links. This bounds the page size, since each link in a chart repeats its
-/// spec's name.
+/// The maximum number of failures that get links in the timeline. This bounds the page size, since each link in a chart
+/// repeats its spec's name.
 const MAX_LINKS: usize = 500;
 
 /// With more clusters than this, the headline counts them instead of naming them.
 const MAX_NAMED_CLUSTERS: usize = 6;
 
-/// The link to each failure's details, by spec name.
+/// The link to the details of each spec's first failure, by its name.
 type FailureLinks<'a> = BTreeMap<&'a str, String>;
 
 /// Renders the HTML report from test reports alone, without the live status or triage data of a run directory.
-pub fn render_standalone(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
-    let run = &*run.with_corrected_verdicts();
+pub fn render_standalone(run: &ReportInput) -> String {
     let (run_json, status) = (&run.summary, RunStatus::default());
     let summary = Summary::from_run_json(run_json, RunState::from_run_json(run_json), &status)
         .with_conclusion(Some(Conclusion::new(run_json, Triage::default())));
-    render_report(run, plugins, &summary, &run.cluster_breakdowns())
+    render_report(run, &[], &summary, &[])
 }
 
 /// Renders the HTML report of a run. `plugins` holds each target's plugin results.
 pub fn render_report(
-    run: &Run,
+    run: &ReportInput,
     plugins: &[Vec<PluginJson>],
     summary: &Summary<'_>,
     by_cluster: &[ClusterBreakdown],
 ) -> String {
-    let causes = group_failures_by_cause(run);
+    let (causes, targets) = (run.results.failure_groups(), &run.results.targets);
+    let ran =
+        Vec::from_iter(targets.iter().map(|target| executions(target, MAX_LINKS / targets.len())));
     let mut links = FailureLinks::new();
-    for (member, number) in causes.iter().flat_map(|cause| &cause.members).zip(1..=MAX_LINKS) {
-        // A spec with different causes in different targets links to the first.
-        links.entry(member.name).or_insert_with(|| format!("#{}", failure_id(number)));
+    for Failure { target, test, .. } in
+        causes.iter().flat_map(|group| &group.failures).take(MAX_LINKS)
+    {
+        links.entry(&test.name).or_insert_with(|| format!("#{}", targets[*target].anchor(test)));
     }
     let (name, losses, empty) = (&display_name(run), losses::section(run, summary), html! {});
     let (certificate_line, certificate_section, certificate_footnote) =
@@ -74,7 +77,7 @@ pub fn render_report(
         } else {
             (certificate::short_answer(run), empty, certificate::short_section(run, &links))
         };
-    let times = times::section(run, &links);
+    let times = times::section(run, &ran);
     let triage = summary.conclusion.as_ref().map(triage::section).unwrap_or_default();
     let omissions = omissions::section(run);
     let other_bytes =
@@ -89,24 +92,24 @@ pub fn render_report(
         .introduction(html! { (headline(run, summary, plugins)) (certificate_line) (introduction(run, summary)) (clusters::concentrated_failures(by_cluster)) (failures::known_cause_links(summary, &causes)) })
         .section("certificate", "Can this be certified?", certificate_section)
         .section("triage", "Flakes and known failures", triage)
-        .section("failures", failures_title(&causes), failures::section(run, summary, &causes, other_bytes))
+        .section("failures", failures_title(&causes), failures::section(run, summary, &causes, &ran, other_bytes))
         .section("losses", "Problems during the run", losses)
         .section("skipped", "Skipped specs and unmatched filters", omissions)
         .section("times", "Timeline", times)
         .section("targets", "Targets", targets::section(run, summary))
-        .section("clusters", "Clusters", clusters::section(by_cluster))
+        .section("clusters", "Clusters", ClusterBreakdown::table(by_cluster).markup())
         .section("plugins", "Plugins", plugins::section(run, plugins))
         .section("certificate", "Certification", certificate_footnote)
         .render()
 }
 
 /// The run's name. An unnamed run is described by its suite.
-fn display_name(run: &Run) -> String {
+fn display_name(run: &ReportInput) -> String {
     let summary = &run.summary;
     if !["", "run"].contains(&summary.name.as_str()) {
         return summary.name.clone();
     }
-    let suite = run.targets.iter().find_map(|target| target.reported.suite.as_ref());
+    let suite = run.results.targets.iter().find_map(|target| target.suites.first());
     let suite = suite.map(|suite| suite.suite_description.as_str()).filter(|text| !text.is_empty());
     match (suite, &run.commands) {
         (Some(suite), Some(_)) => shorten(suite, 100).to_string(),
@@ -114,15 +117,10 @@ fn display_name(run: &Run) -> String {
     }
 }
 
-/// The HTML id of the failure with this sequence number.
-fn failure_id(number: usize) -> String {
-    format!("failure-{number}")
-}
-
-fn failures_title(causes: &[Cause<'_>]) -> &'static str {
+fn failures_title(causes: &[FailureGroup<'_>]) -> &'static str {
     if causes.is_empty() {
         "Flaky tests"
-    } else if causes.iter().all(|cause| cause.kind == FailureCategory::Cancelled) {
+    } else if causes.iter().all(|cause| cause.key == GroupKey::Interrupted) {
         "Interrupted specs"
     } else {
         "Failures"
@@ -130,7 +128,7 @@ fn failures_title(causes: &[Cause<'_>]) -> &'static str {
 }
 
 /// The verdict, the counts, the clusters, and the time: `446 specs passed · clusters a and b · took 10m25s`.
-fn headline(run: &Run, summary: &Summary<'_>, plugins: &[Vec<PluginJson>]) -> Markup {
+fn headline(run: &ReportInput, summary: &Summary<'_>, plugins: &[Vec<PluginJson>]) -> Markup {
     let (targets, counts) = (&run.summary.targets, summary.counts());
     let has_only_specs =
         targets.iter().any(|target| target.suite.is_some()) && plugins.iter().all(Vec::is_empty);
@@ -172,7 +170,7 @@ fn headline(run: &Run, summary: &Summary<'_>, plugins: &[Vec<PluginJson>]) -> Ma
 }
 
 /// The clusters on which a suite or a plugin ran. Other tools do not record them.
-fn used_clusters(run: &Run) -> Vec<String> {
+fn used_clusters(run: &ReportInput) -> Vec<String> {
     let mut clusters = BTreeSet::new();
     for target in &run.summary.targets {
         clusters.extend(target.sessions.iter().map(|session| session.cluster.clone()));
@@ -183,12 +181,12 @@ fn used_clusters(run: &Run) -> Vec<String> {
     Vec::from_iter(clusters)
 }
 
-fn introduction(run: &Run, summary: &Summary<'_>) -> Markup {
+fn introduction(run: &ReportInput, summary: &Summary<'_>) -> Markup {
     let run_json = &run.summary;
     html! {
         @if let Some(remark) = summary.state_explanation() { p { (render_message(&to_sentence(&remark))) } }
-        @for (target, results) in run_json.targets.iter().zip(&run.targets).filter(|(target_json, _)| target_json.verdict == Some(Verdict::Passed)) {
-            @if let TargetRunStatus::Incomplete(reason) = results.reported.outcomes.final_status(ReportedRunStatus::Passed) {
+        @for (target, results) in run_json.targets.iter().zip(&run.results.targets).filter(|(target_json, _)| target_json.verdict == Some(Verdict::Passed)) {
+            @if let TargetRunStatus::Incomplete(reason) = results.status_with(ReportedRunStatus::Passed) {
                 p { strong { (escape_unprintable(&target.name)) ": " } (escape_unprintable(&reason.to_string())) ", so a gate is inconclusive." }
             }
         }

@@ -2,10 +2,63 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_run_format::TargetJson;
-use multibeam_run_format::run_json::LostAttemptJson;
+use multibeam_html::State;
+use multibeam_reader::attempt::Span;
+use multibeam_reader::{TargetRun, TestRole};
+use multibeam_run_format::run_json::{LostAttemptJson, TargetJson};
 
-use crate::reading::SpecExecution;
+use crate::page::formatting::state_of;
+
+/// An attempt of a spec or suite node, as a bar of the timeline.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SpecExecution {
+    /// The name of its test.
+    pub name: String,
+    /// Its index among the executions of its target.
+    pub position: usize,
+    /// The number of its session, if known.
+    pub session: Option<u32>,
+    /// The Ginkgo process number.
+    pub process: u32,
+    /// The start time, in nanoseconds since 1970.
+    pub from: i64,
+    /// The end time, in nanoseconds since 1970.
+    pub to: i64,
+    /// How it ended.
+    pub how: State,
+    /// Whether this is a suite node, such as `BeforeSuite`, rather than a spec.
+    pub is_node: bool,
+    /// Whether the spec has the label `Serial`, as the serial specs of Kubernetes do.
+    pub is_serial: bool,
+    /// The link to the details of its failure.
+    pub link: Option<String>,
+}
+
+/// The attempts of a target whose times are known. The first `max_links` that failed get a link.
+pub(crate) fn executions(target: &TargetRun, mut max_links: usize) -> Vec<SpecExecution> {
+    let attempts = target
+        .tests
+        .iter()
+        .flat_map(|test| test.attempts.iter().map(move |attempt| (test, attempt)));
+    let executions = attempts.enumerate().filter_map(|(position, (test, attempt))| {
+        let Span { process, from, to } = attempt.span?;
+        let has_link = attempt.is_unsuccessful() && max_links > 0;
+        max_links -= usize::from(has_link);
+        Some(SpecExecution {
+            name: test.name.clone(),
+            position,
+            session: attempt.session,
+            process,
+            from,
+            to,
+            how: state_of(&attempt.outcome),
+            is_node: test.role != TestRole::Test,
+            is_serial: test.is_serial,
+            link: has_link.then(|| format!("#{}", target.anchor(test))),
+        })
+    });
+    executions.collect()
+}
 
 /// The timeline of one session: a Ginkgo run on one cluster.
 #[derive(Clone, Debug)]
@@ -72,11 +125,10 @@ pub(crate) fn session_timelines<'a>(
             &attempts,
         ));
     }
-    // The file lists reports session by session. Entries after the last session are specs that were never reported.
-    let mut from = 0;
+
     for session_json in target.sessions.iter().filter(|_| report_count > 0) {
-        let to = from + session_json.reports.unwrap_or_default();
-        let executions = ran.iter().filter(|ran| (from..to).contains(&ran.position)).collect();
+        let executions =
+            ran.iter().filter(|ran| ran.session == Some(session_json.session)).collect();
         let prefix = format!("s{}p", session_json.session);
         let lost = target.lost_attempts.iter().filter(|lost| lost.process.starts_with(&prefix));
         let lost: Vec<&LostAttemptJson> = lost.collect();
@@ -86,7 +138,6 @@ pub(crate) fn session_timelines<'a>(
             executions,
             &lost,
         ));
-        from = to;
     }
     sessions.retain(|session| !session.lanes.is_empty());
     sessions.sort_by(|a, b| (&a.cluster, a.from).cmp(&(&b.cluster, b.from)));
@@ -225,7 +276,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::reading::ExecutionOutcome;
 
     const SECOND: i64 = 1_000_000_000;
 
@@ -238,9 +288,11 @@ mod tests {
             process,
             from,
             to,
-            how: ExecutionOutcome::Passed,
+            how: State::Passed,
             is_node: false,
             is_serial: false,
+            session: Some(u32::from(position > 3)),
+            link: None,
         }
     }
 

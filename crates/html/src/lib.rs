@@ -21,6 +21,7 @@
 
 mod block;
 mod card;
+pub mod document;
 mod figures;
 mod filter;
 mod page;

@@ -1,58 +1,374 @@
-//! Grouping failures by spec: a spec that fails in several targets is shown once.
+//! The failures of a run as a document: for its summary in a terminal, in Markdown, and in the web UI.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use multibeam_compare::show::document::cause_facts;
 use multibeam_ginkgo::report::FailedProcess;
-use multibeam_model::outcome::SpecState;
+use multibeam_html::document::{Block, Card, Item, Phrase};
+use multibeam_html::{State, html};
+use multibeam_reader::attempt::Attempt;
+use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
+use multibeam_reader::message::Likeness;
+use multibeam_reader::{FailureKind, Outcome, Run, TargetRun, Test, TestRole};
+use multibeam_run_format::status::SUITE_NODE;
 use multibeam_run_format::summary::Summary;
+use multibeam_runs::page::{describe_failed_step, state_of};
+use multibeam_text::message::headline;
+use multibeam_text::{Role, count, join_with_and};
 
-/// A spec that failed in at least one target.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct FailingSpec<'a> {
-    pub(crate) spec: &'a str,
-    /// The spec's state in the first of `targets`.
-    pub(crate) state: SpecState,
-    /// Whether the spec did not fail by itself, but was interrupted when the user stopped the run.
-    pub(crate) is_interrupted: bool,
-    /// The failure message in the first of `targets`.
-    pub(crate) message: &'a str,
-    /// Indices of the targets, in order.
-    pub(crate) targets: Vec<usize>,
+use crate::commands::{Commands, rerunnable};
+
+/// Up to this many failed specs each get the command that reruns only them.
+const MAX_RERUN_COMMANDS: usize = 5;
+
+/// Gives the address of a spec's log, from the index of its target and its name.
+pub type LogUrl<'a> = &'a dyn Fn(usize, &str) -> String;
+
+/// Describes the failures of a run.
+pub struct Failures<'a> {
+    summary: &'a Summary<'a>,
+    results: &'a Run,
+    commands: Option<Commands<'a>>,
+    log_url: Option<LogUrl<'a>>,
+    /// For each target, whether it has more than one cluster.
+    several_clusters: Vec<bool>,
 }
 
-/// Groups failures by spec. Failures of suite processes share one name, so they are also grouped by how the process
-/// ended.
-///
-/// Specs that fail in the most targets come first. Interrupted specs come last if the run was stopped (and can be
-/// resumed), and are omitted if it was cancelled.
-pub(crate) fn failures_by_spec<'a>(summary: &'a Summary<'_>) -> Vec<FailingSpec<'a>> {
-    let status = &*summary.status;
-    let mut specs: Vec<FailingSpec<'_>> = Vec::new();
-    let mut positions = std::collections::BTreeMap::new();
-    for (index, target) in status.targets.iter().enumerate() {
-        for failure in &target.failures {
-            let is_interrupted = summary.is_interrupted(index, failure);
-            if is_interrupted && status.cancelling {
-                continue;
-            }
-            let spec = failure.spec.as_str();
-            let (state, message) = (failure.state, failure.message.as_str());
-            let key = (spec, FailedProcess::how(spec, message), is_interrupted);
-            let position = *positions.entry(key).or_insert_with(|| {
-                specs.push(FailingSpec {
-                    spec,
-                    state,
-                    is_interrupted,
-                    message,
-                    targets: Vec::new(),
-                });
-                specs.len() - 1
-            });
-            // A target may have several failures with the same name: from copies of a spec, or from a hook such as
-            // `BeforeSuite` on several clusters.
-            if !specs[position].targets.contains(&index) {
-                specs[position].targets.push(index);
-            }
-        }
+/// The failures that the status of a run lists, if the `results` that were read lack those of a target. That is so
+/// while the run is under way, and if a report is damaged.
+pub fn results_from_status(summary: &Summary<'_>, results: &Run) -> Option<Run> {
+    let has_failures = |index: usize| {
+        results
+            .targets
+            .get(index)
+            .is_some_and(|target| target.tests.iter().any(|test| test.failed_attempt().is_some()))
+    };
+    let targets = || summary.status.targets.iter().enumerate();
+    if targets().all(|(index, target)| target.failures.is_empty() || has_failures(index))
+        && !results.targets.is_empty()
+    {
+        return None;
     }
-    specs.sort_by_key(|failing| (failing.is_interrupted, std::cmp::Reverse(failing.targets.len())));
-    specs
+    let mut run = Run::default();
+    for (index, status) in targets() {
+        let mut target =
+            results.targets.get(index).filter(|_| has_failures(index)).cloned().unwrap_or_default();
+        let mut occurrences: BTreeMap<&str, u32> = BTreeMap::new();
+        for failure in status.failures.iter().filter(|_| !has_failures(index)) {
+            let outcome = match failure.state {
+                _ if summary.is_interrupted(index, failure) => Outcome::Interrupted,
+                state if failure.lost => Outcome::Failed { state, kind: FailureKind::Lost },
+                state => Outcome::failure(state),
+            };
+            let role = if is_suite_node(&failure.spec) { TestRole::Setup } else { TestRole::Test };
+            let mut test =
+                Test::new(failure.spec.clone(), role, outcome).with_failure(&failure.message, None);
+            if role == TestRole::Test {
+                test.occurrence = *occurrences
+                    .entry(&failure.spec)
+                    .and_modify(|number| *number += 1)
+                    .or_insert(1);
+            }
+            target.tests.push(test);
+        }
+        target.name.clone_from(&status.name);
+        run.targets.push(target);
+    }
+    Some(run)
+}
+
+/// Whether `name` is a suite node: a Ginkgo set-up or teardown hook such as `SynchronizedAfterSuite` or
+/// `DeferCleanup (Suite)`.
+fn is_suite_node(name: &str) -> bool {
+    [SUITE_NODE, FailedProcess::NAME].contains(&name)
+        || name.ends_with("(Suite)")
+        || name.ends_with("Suite") && !name.contains(' ')
+}
+
+impl<'a> Failures<'a> {
+    /// The failures in `results`, which has the same targets as `summary`; see [`results_from_status`].
+    pub fn new(
+        summary: &'a Summary<'a>,
+        results: &'a Run,
+        commands: Option<Commands<'a>>,
+        log_url: Option<LogUrl<'a>>,
+    ) -> Self {
+        let has_several = |target: &TargetRun| {
+            let attempts = target.tests.iter().flat_map(|test| &test.attempts);
+            BTreeSet::from_iter(attempts.filter_map(|attempt| attempt.cluster.as_ref())).len() > 1
+        };
+        let mut several_clusters = Vec::from_iter(results.targets.iter().map(has_several));
+        for (flag, target) in several_clusters
+            .iter_mut()
+            .zip(commands.iter().flat_map(|commands| &commands.files.summary.targets))
+        {
+            *flag |= target.clusters.len() > 1;
+        }
+        Self { summary, results, commands, log_url, several_clusters }
+    }
+
+    fn link(&self, target: usize, test: &Test) -> Option<String> {
+        self.log_url.filter(|_| test.role == TestRole::Test).map(|url| url(target, &test.name))
+    }
+
+    /// The groups that are shown. Specs that a cancel has interrupted are only counted.
+    pub(crate) fn groups(&self) -> Vec<FailureGroup<'a>> {
+        let mut groups = self.results.failure_groups();
+        groups
+            .retain(|group| group.key != GroupKey::Interrupted || !self.summary.status.cancelling);
+        groups
+    }
+
+    /// The sections on failures and flakes, and the commands for all failures.
+    pub fn blocks(&self) -> Vec<Block> {
+        let (groups, interrupted) = (self.groups(), self.summary.counts().interrupted as usize);
+        let failed = Vec::from_iter(BTreeSet::from_iter(
+            rerunnable(self.results).map(|test| test.name.as_str()),
+        ));
+        let cards = groups.iter().zip(1..).map(|(group, number)| self.card(group, number, &failed));
+        let mut blocks = vec![Block::Section(
+            "failures",
+            self.title(&groups),
+            vec![Block::Cards(cards.collect())],
+        )];
+        if interrupted > 0 && self.summary.status.cancelling {
+            let words = format!(
+                "{} interrupted by {}",
+                count(interrupted, "spec"),
+                self.summary.interruption_cause()
+            );
+            blocks.push(Block::Paragraph(Role::Warn, Phrase::words(words)));
+        }
+        let flakes = Vec::from_iter(self.results.flakes().map(|(target, test)| {
+            let failure = test.failed_attempt().map(|attempt| Failure { target, test, attempt });
+            let mut notes = Vec::from_iter(
+                self.has_several_targets()
+                    .then(|| format!("in {}", self.results.targets[target].name)),
+            );
+            notes.extend(failure.iter().flat_map(|failure| self.attempt_notes(failure)));
+            Item {
+                label: Some((State::Flaky, "flaky".to_owned())),
+                text: test.title(),
+                link: self.link(target, test),
+                notes,
+            }
+        }));
+        let title = format!("{} passed after a failed attempt", count(flakes.len(), "spec"));
+        blocks.push(Block::Section("flakes", title, vec![Block::List(flakes)]));
+        if let Some(commands) = self.commands.filter(|_| !failed.is_empty()) {
+            blocks.push(Block::Section("next", "next steps".to_owned(), commands.for_all().into()));
+        }
+        blocks
+    }
+
+    fn has_several_targets(&self) -> bool {
+        self.results.targets.len() > 1
+    }
+
+    /// Counts the specs, suite nodes, and suite processes in the groups, such as `2 specs, 1 suite node failed`.
+    fn title(&self, groups: &[FailureGroup<'_>]) -> String {
+        let failures = || groups.iter().flat_map(|group| &group.failures);
+        let ending = |failure: &Failure<'_>| match failure.attempt.outcome {
+            Outcome::Interrupted => "interrupted",
+            Outcome::Failed { kind: FailureKind::Lost, .. } => "lost",
+            _ => "failed",
+        };
+        let describe = |word: &str| {
+            let (processes, tests): (Vec<&Failure<'_>>, Vec<_>) = failures()
+                .filter(|failure| ending(failure) == word)
+                .partition(|failure| is_process(failure.test));
+            let (specs, nodes): (Vec<_>, Vec<_>) =
+                tests.into_iter().partition(|failure| failure.test.role == TestRole::Test);
+            let distinct = |failures: &[&Failure<'_>]| {
+                BTreeSet::from_iter(failures.iter().map(|failure| failure.test.id())).len()
+            };
+            let numbers = [
+                (distinct(&specs), "spec"),
+                (distinct(&nodes), "suite node"),
+                (processes.len(), "suite process"),
+            ];
+            let numbers = Vec::from_iter(
+                numbers
+                    .into_iter()
+                    .filter(|(number, _)| *number > 0)
+                    .map(|(number, noun)| count(number, noun)),
+            );
+            // The table of targets counts a spec once in each.
+            let total = (specs.len() > distinct(&specs))
+                .then(|| format!(" ({} in all targets together)", specs.len()));
+            (!numbers.is_empty())
+                .then(|| format!("{} {word}{}", numbers.join(", "), total.unwrap_or_default()))
+        };
+        Vec::from_iter(["failed", "lost", "interrupted"].into_iter().filter_map(describe))
+            .join(", ")
+    }
+
+    /// `failed` has the names of all specs that can be run again.
+    fn card(&self, group: &FailureGroup<'_>, number: usize, failed: &[&str]) -> Card {
+        let (tests, first) = (Vec::from_iter(group.by_test()), &group.failures[0]);
+        let (specs, outcome) = (count(tests.len(), "spec"), &first.attempt.outcome);
+        let mut blocks = Vec::from_iter(group.cause.as_ref().map(cause_facts));
+        let heading = match (&group.cause, &tests[..]) {
+            (Some(cause), _) => {
+                Phrase::words("cause: ").quote(cause.headline()).and(format!(" ({specs})"))
+            }
+            (None, [_]) => Phrase::words(format!("{} ", outcome.label())).quote(first.test.title()),
+            (None, _) if group.key == GroupKey::Interrupted => {
+                Phrase::words(format!("{specs} interrupted"))
+            }
+            (None, _) => Phrase::words(format!("{specs} with {}", group.likeness)),
+        };
+        if group.cause.is_none() && tests.len() == 1 {
+            blocks.extend(
+                self.whereabouts(&group.failures)
+                    .into_iter()
+                    .map(|text| Block::note(Role::Accent, text)),
+            );
+            if group.likeness != Likeness::Same {
+                blocks
+                    .push(Block::Paragraph(Role::Plain, Phrase::words(group.likeness.to_string())));
+            }
+        } else {
+            blocks.push(Block::List(
+                tests.iter().map(|failures| self.item(failures, group)).collect(),
+            ));
+        }
+        blocks.extend(self.details(first, tests.len() == 1));
+        // A single failure needs no command of its own, because the command that reruns all failures follows below.
+        if let Some(commands) = self
+            .commands
+            .filter(|_| tests.len() == 1 && (2..=MAX_RERUN_COMMANDS).contains(&failed.len()))
+        {
+            blocks.extend(
+                failed
+                    .contains(&&*first.test.name)
+                    .then(|| commands.for_one(&first.test.name, failed)),
+            );
+        }
+        Card { id: format!("failure-{number}"), state: state_of(outcome), heading, blocks }
+    }
+
+    /// A test in a group of several.
+    fn item(&self, failures: &[Failure<'_>], group: &FailureGroup<'_>) -> Item {
+        let Failure { target, test, attempt } = failures[0];
+        let mut notes = Vec::from_iter(
+            Some(self.whereabouts(failures).join(", ")).filter(|text| !text.is_empty()),
+        );
+        let is_example = std::ptr::eq(attempt, group.failures[0].attempt);
+        if group.likeness == Likeness::Different && group.cause.is_some() && !is_example {
+            notes.push(headline(&attempt.message()));
+        }
+        let label = Some((state_of(&attempt.outcome), attempt.outcome.label().to_owned()));
+        Item { label, text: test.title(), link: self.link(target, test), notes }
+    }
+
+    /// The targets and clusters of one test's failures in a group, if there is a choice.
+    pub(crate) fn whereabouts(&self, failures: &[Failure<'_>]) -> Vec<String> {
+        let (targets, Failure { test, attempt, .. }) = (&self.results.targets, failures[0]);
+        let names = BTreeSet::from_iter(failures.iter().map(|failure| failure.target));
+        let names = Vec::from_iter(names.into_iter().map(|index| targets[index].name.as_str()));
+        let failing = targets
+            .iter()
+            .filter(|target| target.test(test.id()).is_some_and(Test::has_failed))
+            .count();
+        let counts = self.summary.counts();
+        let in_targets = self.has_several_targets().then(|| match names.len() {
+            _ if attempt.outcome == Outcome::Interrupted => format!("in {}", names.join(", ")),
+            number if number == targets.len() => format!("fails in all {number} targets"),
+            1 if failing <= 1 && counts.finished() == counts.selected() => {
+                format!("fails only in {}", names[0])
+            }
+            1 => format!("fails in {}", names[0]),
+            number => {
+                format!("fails in {number} of {} targets: {}", targets.len(), names.join(", "))
+            }
+        });
+        let attempts = failures
+            .iter()
+            .filter(|failure| self.several_clusters[failure.target])
+            .flat_map(|failure| match failure.test.role {
+                TestRole::Test => Vec::from_iter(
+                    failure.test.attempts.iter().filter(|attempt| attempt.is_unsuccessful()),
+                ),
+                _ => vec![failure.attempt],
+            });
+        let clusters = Vec::from_iter(BTreeSet::from_iter(
+            attempts.filter_map(|attempt| attempt.cluster.as_deref()),
+        ));
+        in_targets
+            .into_iter()
+            .chain((!clusters.is_empty()).then(|| format!("on cluster {}", clusters.join(", "))))
+            .collect()
+    }
+
+    /// The message of an attempt on one line, and its cause.
+    fn attempt_notes(&self, failure: &Failure<'_>) -> Vec<String> {
+        let cause =
+            failure.attempt.cause.as_ref().map(|cause| format!("cause: {}", cause.headline()));
+        Some(headline(&failure.attempt.message()))
+            .filter(|line| !line.is_empty())
+            .into_iter()
+            .chain(cause)
+            .collect()
+    }
+
+    /// All failures of an attempt. Its earlier attempts, stacks, and report entries are added if it `is_alone`.
+    fn details(&self, failure: &Failure<'_>, is_alone: bool) -> Vec<Block> {
+        let Failure { target, test, attempt } = *failure;
+        let mut blocks = Vec::new();
+        for (index, failure) in attempt.failures.iter().enumerate() {
+            blocks
+                .extend((index > 0).then(|| {
+                    Block::Paragraph(Role::Plain, Phrase::words("then it failed again:"))
+                }));
+            blocks.push(Block::Message(failure.message.clone()));
+            if !failure.location.is_empty() {
+                blocks.push(Block::Paragraph(
+                    Role::Plain,
+                    Phrase::words(if is_alone { "at " } else { "the first one at " })
+                        .quote(failure.place()),
+                ));
+            }
+            blocks.extend(
+                (is_alone && !failure.stack.trim().is_empty())
+                    .then(|| Block::Details("Stack".to_owned(), failure.stack.clone())),
+            );
+        }
+        if !is_alone {
+            return blocks;
+        }
+        if let Some(step) = describe_failed_step(attempt).filter(|_| attempt.cause.is_none()) {
+            let prefix =
+                if attempt.outcome.label() == "interrupted" { "" } else { "cause unknown; " };
+            blocks.push(Block::Paragraph(
+                Role::Dim,
+                Phrase::words(format!("{prefix}the spec spent ")).quote(step),
+            ));
+        }
+        let entries = Vec::from_iter(
+            attempt.text.iter().flat_map(|text| &text.entries).map(ToString::to_string),
+        );
+        blocks.extend(
+            (!entries.is_empty())
+                .then(|| Block::Details("Report entries".to_owned(), entries.join("\n"))),
+        );
+        let is_earlier = |other: &&Attempt| {
+            test.role == TestRole::Test && other.is_unsuccessful() && !std::ptr::eq(*other, attempt)
+        };
+        let earlier = test.attempts.iter().filter(is_earlier).map(|attempt| Item {
+            label: Some((state_of(&attempt.outcome), "another attempt:".to_owned())),
+            text: join_with_and(&self.attempt_notes(&Failure { attempt, ..*failure })),
+            ..Item::default()
+        });
+        blocks.push(Block::List(earlier.collect()));
+        if let Some(link) = self.link(target, test) {
+            blocks.push(Block::Markup(html! { p.actions { a href=(link) { "Its log" } } }));
+        }
+        blocks
+    }
+}
+
+/// Whether this stands for the suite processes that failed outside of specs and suite nodes.
+fn is_process(test: &Test) -> bool {
+    test.role != TestRole::Test && test.name.ends_with(FailedProcess::NAME)
 }

@@ -1,94 +1,75 @@
-//! The job summary and annotations for GitHub Actions. Both show the same information as the terminal summary, but put
+//! The summary of a run in Markdown, for a ticket or a job of GitHub Actions, and the annotations of such a job. Both put
 //! the reasons for a failed run first.
 
-use std::fmt::Write as _;
+use crate::commands::Commands;
+use crate::failures::{Failures, results_from_status};
+use crate::summary::ALL_IN_REPORT;
+use multibeam_html::State;
+use multibeam_html::document::{Block, Document, Phrase};
+use multibeam_reader::groups::{Failure, FailureGroup};
+use multibeam_runs::page::{ClusterBreakdown, HtmlReport};
+use multibeam_text::message::excerpt;
+use multibeam_text::{Role, count};
 
 use multibeam_model::outcome::Verdict;
 use multibeam_run_format::summary::{RunState, Summary};
 use multibeam_run_format::{Conclusion, RunJson};
 use multibeam_shards::Shard;
 use multibeam_text::github::{escape_message, escape_property};
-use multibeam_text::markdown::{code, code_block};
 use multibeam_text::{fit_to_width, sanitize_line, sanitize_lines, truncate_to_bytes};
 
-use super::failed::{
-    MAX_CAUSES, MAX_FAILURES, MESSAGE_LINES, RunFailureDetails, describe_cause, failures_title,
-    message_excerpt,
-};
-use super::failures::{FailingSpec, failures_by_spec};
 use super::summary::targets_table;
-use crate::style::Style;
+use multibeam_text::Style;
 
 /// How many errors GitHub shows for a step.
 const MAX_ANNOTATIONS: usize = 10;
 
 /// The width limit for a name or a message line.
 const MAX_COLUMNS: usize = 400;
+/// How many lines of a message an annotation has.
+const MESSAGE_LINES: usize = 12;
 
 /// The size limit for a cause or a note.
 const MAX_TEXT_BYTES: usize = 2000;
 
-/// GitHub drops a summary of more than 1 MiB. This limit leaves space for the closing line.
-const MAX_SUMMARY_BYTES: usize = 900 << 10;
-
-/// The summary in Markdown, with sections on flakes and known failures.
-pub fn job_summary_markdown(
-    run: &RunJson,
+/// The summary in Markdown: the verdict, the causes and failures, flakes and known failures, and the counts.
+pub fn summary_markdown(
     summary: &Summary<'_>,
-    details: &RunFailureDetails,
+    report: &HtmlReport,
+    commands: Commands<'_>,
 ) -> String {
-    let mut parts = vec![format!("## {}\n", headline(run, summary))];
-    parts.extend(summary.state_explanation().map(|remark| code(&escape_and_fit(&remark)) + "\n"));
-    for (title, body) in causes(details) {
-        parts.push(format!("**Cause:** {}\n\n{}", code(&title), code_block("text", &body)));
-    }
+    let run = &commands.files.summary;
+    let mut blocks = vec![Block::Verdict(State::Missing, Phrase::words(headline(run, summary)))];
+    blocks.extend(summary.state_explanation().map(|remark| Block::note(Role::Plain, remark)));
     for (target, cause) in incomplete_targets(summary) {
-        parts.push(format!("**Not everything ran in {}:** {}\n", code(&target), code(&cause)));
-    }
-    let sections = summary.conclusion.iter().flat_map(Conclusion::display_sections);
-    parts.extend(sections.map(|section| crate::triage::markdown(&section)));
-    let failing = failures_by_spec(summary);
-    if !failing.is_empty() {
-        parts.push(format!("### {}\n", failures_title(summary, &failing)));
-    }
-    for entry in failing.iter().take(MAX_FAILURES) {
-        let (name, reason) = (
-            code(&escape_and_fit(entry.spec)),
-            code_block("text", &failure_text(summary, details, entry)),
-        );
-        parts.push(format!("**{}** {name}\n\n{reason}", entry.state));
-    }
-    if failing.len() > MAX_FAILURES {
-        parts.push(format!("And {} more, all in the HTML report.\n", failing.len() - MAX_FAILURES));
+        blocks.push(Block::Paragraph(
+            Role::Warn,
+            Phrase::words("not everything ran in ").quote(target).and(": ").quote(cause),
+        ));
     }
     let targets =
         Vec::from_iter(targets_table(summary).iter().map(|line| line.paint(Style::PLAIN)));
-    parts.push(code_block("text", &targets.join("\n")));
-    parts.extend(run.notes.iter().map(|note| {
-        format!(
-            "- {}\n",
-            code(&sanitize_line(truncate_to_bytes(&note.to_string(), MAX_TEXT_BYTES)))
-        )
-    }));
-    let mut out = String::new();
-    for part in parts {
-        if out.len() + part.len() <= MAX_SUMMARY_BYTES {
-            let _ = writeln!(out, "{part}");
-        }
+    blocks.push(Block::Details(String::new(), targets.join("\n")));
+    blocks.extend(ClusterBreakdown::table(&report.by_cluster).blocks);
+    let sections = summary.conclusion.iter().flat_map(Conclusion::display_sections);
+    blocks.extend(sections.map(|section| crate::triage::section(&section)));
+    let fallback = results_from_status(summary, &report.results);
+    blocks.extend(
+        Failures::new(summary, fallback.as_ref().unwrap_or(&report.results), Some(commands), None)
+            .blocks(),
+    );
+    blocks.push(Block::names(run.notes.iter().map(ToString::to_string)));
+    if !run.targets.is_empty() {
+        let words =
+            Phrase::words("all details are in `index.html` of run ").quote(&run.run).and(".");
+        blocks.push(Block::Paragraph(Role::Plain, words));
     }
-    if run.targets.is_empty() {
-        return out;
-    }
-    out + &format!("All details are in `index.html` of run {}.\n", code(&sanitize_line(&run.run)))
+    Document { blocks, rest: ALL_IN_REPORT }.markdown()
 }
 
 /// Workflow commands that annotate the job with its failures, known failures last. The annotations are errors, or
 /// warnings if the job passes.
-pub fn job_annotations(
-    run: &RunJson,
-    summary: &Summary<'_>,
-    details: &RunFailureDetails,
-) -> String {
+pub fn job_annotations(run: &RunJson, summary: &Summary<'_>, report: &HtmlReport) -> String {
     let conclusion = summary.conclusion.as_ref();
     let level = if conclusion.is_some_and(Conclusion::has_passed) { "warning" } else { "error" };
     let known_failure_report =
@@ -98,13 +79,33 @@ pub fn job_annotations(
     };
     let incomplete = incomplete_targets(summary)
         .map(|(target, cause)| (format!("Not everything ran in {target}"), cause));
-    let mut failing = failures_by_spec(summary);
-    failing.sort_by_key(|entry| known_failures().any(|note| note.spec == entry.spec));
-    let failures = failing
-        .iter()
-        .map(|entry| (escape_and_fit(entry.spec), failure_text(summary, details, entry)));
+    let fallback = results_from_status(summary, &report.results);
+    let failures = Failures::new(summary, fallback.as_ref().unwrap_or(&report.results), None, None);
+    let groups = failures.groups();
+    let causes = groups.iter().filter_map(|group| {
+        let cause = group.cause.as_ref()?;
+        let title = format!("{} ({})", cause.headline(), count(group.by_test().count(), "spec"));
+        let lines = cause.proof.iter().chain([&cause.advice]).map(|line| escape_and_fit(line));
+        Some((escape_and_fit(&title), Vec::from_iter(lines).join("\n")))
+    });
+    let mut failing = Vec::from_iter(groups.iter().flat_map(FailureGroup::by_test));
+    failing.sort_by_key(|failures| known_failures().any(|note| note.spec == failures[0].test.name));
+    let failing = failing.into_iter().map(|of_test| {
+        let Failure { test, attempt, .. } = of_test[0];
+        let mut lines = vec![excerpt(&attempt.message(), MESSAGE_LINES, MAX_COLUMNS)];
+        lines.extend(
+            attempt
+                .failures
+                .iter()
+                .filter(|failure| !failure.location.is_empty())
+                .take(1)
+                .map(|failure| format!("at {}", failure.place())),
+        );
+        lines.extend(failures.whereabouts(of_test));
+        (escape_and_fit(&test.title()), sanitize_lines(&lines.join("\n")))
+    });
     let mut annotations =
-        Vec::from_iter(causes(details).chain(incomplete).chain(failures).take(MAX_ANNOTATIONS));
+        Vec::from_iter(causes.chain(incomplete).chain(failing).take(MAX_ANNOTATIONS));
     if annotations.is_empty() && summary.verdict != Some(Verdict::Passed) {
         let reasons = match conclusion.filter(|_| run.verdict == Some(Verdict::Passed)) {
             Some(conclusion) => conclusion.reasons(),
@@ -119,16 +120,6 @@ pub fn job_annotations(
         format!("::{level} title={}::{}\n", escape_property(title), escape_message(text))
     };
     annotations.iter().map(format_annotation).collect()
-}
-
-/// The title and the text (evidence and advice) of each known cause.
-fn causes(details: &RunFailureDetails) -> impl Iterator<Item = (String, String)> {
-    details.causes.iter().take(MAX_CAUSES).map(describe_cause).map(|(title, body)| {
-        (
-            escape_and_fit(&title),
-            Vec::from_iter(body.iter().map(|text| escape_and_fit(text))).join("\n"),
-        )
-    })
 }
 
 fn headline(run: &RunJson, summary: &Summary<'_>) -> String {
@@ -157,24 +148,6 @@ fn incomplete_targets(summary: &Summary<'_>) -> impl Iterator<Item = (String, St
             ))
         },
     )
-}
-
-/// A failure's message, source location, and targets.
-fn failure_text(
-    summary: &Summary<'_>,
-    details: &RunFailureDetails,
-    entry: &FailingSpec<'_>,
-) -> String {
-    let reason = details.reason(entry);
-    let mut lines =
-        message_excerpt(reason.map_or(entry.message, |reason| &reason.message), MESSAGE_LINES);
-    let location = reason.map(|reason| &reason.place).filter(|location| !location.is_empty());
-    lines.extend(location.map(|location| format!("at {location}")));
-    if summary.targets.len() > 1 {
-        let names = entry.targets.iter().map(|index| summary.status.targets[*index].name.as_str());
-        lines.push(format!("in {}", Vec::from_iter(names).join(", ")));
-    }
-    Vec::from_iter(lines.iter().map(|text| escape_and_fit(text))).join("\n")
 }
 
 fn escape_and_fit(text: &str) -> String {

@@ -13,8 +13,8 @@ use self::phrases::unresponsive_workers;
 use self::target::ProgressTable;
 use super::narrator::{queue_wait_text, resumed_suffix, verdict_role};
 use super::summary::{conclusion_lines, not_run_cause_lines, warning_lines};
-use crate::style::{Line, Role, Style};
 use crate::time::elapsed_between;
+use multibeam_text::{Line, Role, Style};
 
 /// Cluster rows are shown only if this many rows remain for running specs. Using the actual number of running specs
 /// would make the cluster rows appear and disappear.

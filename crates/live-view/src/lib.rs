@@ -5,16 +5,16 @@
 //! | [`layout`] | the state of a run in progress |
 //! | [`narrator`] | a note for each important event |
 //! | [`eta`] | the remaining time |
-//! | [`summary`], [`failed`], [`failures`] | the final summary of a run |
+//! | [`summary`], [`failures`], [`commands`] | the final summary of a run |
 //! | [`job`] | the job summary and annotations for GitHub Actions |
 //!
 //! Texts are computed from a status and a time, as [`Line`]s or strings. This crate prints nothing and reads no clock.
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
-mod clusters;
+pub mod commands;
 pub mod eta;
-pub mod failed;
+
 pub mod failures;
 #[cfg(any(test, feature = "fixtures"))]
 pub mod fixture;
@@ -23,11 +23,11 @@ pub mod layout;
 pub mod narrator;
 mod omissions;
 mod shorten;
-mod style;
+
 pub mod summary;
 mod time;
 mod triage;
 
+pub use multibeam_text::{Line, Role, Style, paint_table};
 pub use shorten::shorten_keeping_distinct;
-pub use style::{Line, Role, Style, paint_table};
 pub use time::{elapsed_between, format_elapsed};

@@ -12,8 +12,8 @@ use multibeam_model::time::Timestamp;
 use multibeam_run_format::summary::{Interruption, SpecResultCounts};
 use multibeam_text::{count, without_colours};
 
-use crate::style::Role;
 use crate::time::elapsed_between;
+use multibeam_text::Role;
 
 /// The line limit for a failure message.
 const MESSAGE_LINES: usize = 12;

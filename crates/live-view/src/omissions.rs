@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use multibeam_model::status::RunStatus;
-use multibeam_reader::roster::OmittedSpecs;
+use multibeam_runs::page::HtmlReport;
 use multibeam_text::{count, fit_to_width, join_with_and, sanitize_line};
 
-use crate::style::{Line, Role};
+use multibeam_text::{Line, Role};
 
 /// How many skip reasons are shown for a target. The HTML report has more.
 const MAX_REASONS: usize = 10;
@@ -14,13 +14,12 @@ const MAX_REASONS: usize = 10;
 /// The width limit for a reason.
 const MAX_COLUMNS: usize = 160;
 
-/// Renders the skip reasons and unmatched filters. `omissions` has one entry per target, or is empty.
-pub(super) fn lines(status: &RunStatus, omissions: &[OmittedSpecs]) -> Vec<Line> {
+/// Renders the skip reasons and unmatched filters.
+pub(super) fn lines(status: &RunStatus, report: &HtmlReport) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut unmatched: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (target, OmittedSpecs { skipped, unmatched_term_warnings: target_unmatched }) in
-        status.targets.iter().zip(omissions)
-    {
+    for (target, target_unmatched) in report.results.targets.iter().zip(&report.unmatched_filters) {
+        let skipped = target.skipped_by_reason();
         target_unmatched
             .iter()
             .for_each(|sentence| unmatched.entry(sentence).or_default().push(&target.name));
@@ -42,7 +41,7 @@ pub(super) fn lines(status: &RunStatus, omissions: &[OmittedSpecs]) -> Vec<Line>
         }
         if skipped.len() > MAX_REASONS {
             let more = count(skipped.len() - MAX_REASONS, "more reason");
-            lines.push(Line::styled(Role::Dim, &format!("  … and {more}")));
+            lines.push(Line::styled(Role::Dim, &format!("  … and {more}, in the HTML report")));
         }
     }
     lines.extend((!unmatched.is_empty()).then(Line::new));

@@ -1,5 +1,10 @@
 //! The summary that is printed when a run has ended.
 
+use crate::commands::Commands;
+use crate::failures::{Failures, results_from_status};
+use multibeam_html::document::Document;
+use multibeam_runs::page::ClusterBreakdown;
+use multibeam_support::shown_path::shown_path;
 use std::collections::BTreeMap;
 
 use multibeam_html::short_duration;
@@ -10,39 +15,55 @@ use multibeam_runs::page::HtmlReport;
 use multibeam_text as text;
 use multibeam_text::{count, fit_to_width, sanitize_line};
 
-use super::failed::{RunFailureDetails, known_cause_lines, push_failures};
 use super::narrator::{resumed_suffix, verdict_role};
 use crate::shorten::shorten_keeping_distinct;
-use crate::style::{Line, Role, Style};
+use multibeam_text::{Line, Role, Style};
 
 const MAX_NAME_WIDTH: usize = 40;
+/// Where the reader of a summary finds what it leaves out.
+pub const ALL_IN_REPORT: &str = "all are in the HTML report";
 
-/// Renders the summary: tables of the targets and clusters, the failures by spec, the warnings, flakes and known
+/// Renders the summary: tables of the targets and clusters, the failures in groups, the warnings, flakes and known
 /// failures, and the path of the results.
 pub fn render_summary(
     summary: &Summary<'_>,
-    details: &RunFailureDetails,
     report: &HtmlReport,
-    results_path: Option<&str>,
+    commands: Option<Commands<'_>>,
     style: Style,
 ) -> String {
-    let mut lines = crate::clusters::concentrated_failure_lines(&report.by_cluster);
-    lines.extend(known_cause_lines(details));
+    let findings = report.by_cluster.iter().flat_map(|target| {
+        let line = |text: String| {
+            Line::styled(Role::Bad, &format!("{}: ", target.target)).with(Role::Bold, &text)
+        };
+        target.describe_concentrated_failures().into_iter().map(line)
+    });
+    let mut lines = Vec::from_iter(findings);
+    lines.extend((!lines.is_empty()).then(Line::new));
     lines.extend(targets_table(summary));
     lines.extend(estimate_lines(summary));
-    lines.extend(crate::clusters::table(&report.by_cluster));
+    lines.extend(paragraph(ClusterBreakdown::table(&report.by_cluster).terminal()));
     lines.extend(not_run_cause_lines(summary));
-    lines.extend(crate::omissions::lines(&summary.status, &report.omissions));
-    push_failures(summary, details, &report.by_cluster, &mut lines);
+    lines.extend(crate::omissions::lines(&summary.status, report));
+    let fallback = results_from_status(summary, &report.results);
+    let blocks =
+        Failures::new(summary, fallback.as_ref().unwrap_or(&report.results), commands, None)
+            .blocks();
+    lines.extend(Document { blocks, rest: ALL_IN_REPORT }.terminal());
     lines.extend(warning_lines(summary));
     lines.extend(conclusion_lines(summary));
     lines.extend(certification_lines(&report.certification));
     lines.extend([Line::new(), last_line(summary)]);
-    if let Some(results_path) = results_path {
-        lines.push(Line::styled(Role::Plain, "results in ").with(Role::Bold, results_path));
+    if let Some(Commands { files, .. }) = commands {
+        lines.push(
+            Line::styled(Role::Plain, "results in ")
+                .with(Role::Bold, &shown_path(&files.directory.to_string_lossy())),
+        );
     }
-    if !details.page.is_empty() {
-        lines.push(Line::styled(Role::Plain, "HTML report: ").with(Role::Bold, &details.page));
+    if let Some(page) = &report.page {
+        lines.push(
+            Line::styled(Role::Plain, "HTML report: ")
+                .with(Role::Bold, &shown_path(&page.to_string_lossy())),
+        );
     }
     lines.iter().map(|line| line.paint(style) + "\n").collect()
 }

@@ -1,10 +1,10 @@
 //! Renders the summary sections on flakes and known failures, for the terminal and as Markdown for CI.
 
+use multibeam_html::document::Block;
 use multibeam_run_format::triage::{TRIAGE_JSON, TriageSection};
-use multibeam_text::markdown::code_block;
 use multibeam_text::{fit_to_width, pad, sanitize_line, width};
 
-use crate::style::{Line, Role, Style};
+use multibeam_text::{Line, Role, Style};
 
 /// How many specs a section shows.
 const MAX_ROWS: usize = 20;
@@ -17,9 +17,9 @@ pub(super) fn lines(section: &TriageSection<'_>) -> Vec<Line> {
         .concat()
 }
 
-pub(super) fn markdown(section: &TriageSection<'_>) -> String {
+pub(super) fn section(section: &TriageSection<'_>) -> Block {
     let lines = Vec::from_iter(body(section).iter().map(|line| line.paint(Style::PLAIN)));
-    format!("### {}\n\n{}", section.title, code_block("text", &lines.join("\n")))
+    Block::Section("", section.title.clone(), vec![Block::Details(String::new(), lines.join("\n"))])
 }
 
 fn body(section: &TriageSection<'_>) -> Vec<Line> {

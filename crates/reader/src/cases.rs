@@ -1,8 +1,9 @@
 //! Converts the cases in result files to tests: normalizes names, merges retries, and marks derived failures, such as a
 //! Go test that failed only because its subtest did.
 
+use crate::attempt::Attempt;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::mem::replace;
 
 use multibeam_conformance::junit::{conformance_name, is_spec};
 use multibeam_ginkgo::report::SuiteHeader;
@@ -12,9 +13,9 @@ use multibeam_model::spec_text::{TestKey, without_ginkgo_suffixes};
 use crate::end::ReportedRunStatus;
 use crate::error::{FileError, Warning};
 use crate::limits::{MAX_RUN_CASES, MAX_TOTAL_CASE_BYTES};
-use crate::model::{Test, TestRole};
 use crate::outcome::Outcome;
 use crate::roster::SpecRoster;
+use crate::test::{Test, TestRole};
 
 /// How many recent cases [`FileResults::fill_missing_messages`] searches for the subtests of a parent test.
 const MAX_LOOKBACK: usize = 1000;
@@ -36,7 +37,7 @@ pub(crate) struct FileResults {
     pub(crate) suites: Vec<SuiteHeader>,
     /// The first spec whose state or type is not recognised.
     pub(crate) unknown_spec: Option<String>,
-    /// The list of specs in the file.
+    /// The specs in the file that were not selected.
     pub(crate) roster: SpecRoster,
     pub(crate) warnings: Vec<Warning>,
 }
@@ -44,14 +45,10 @@ pub(crate) struct FileResults {
 impl FileResults {
     /// Adds a case. Cases with the same name and `scope` count as attempts of one test.
     pub(crate) fn add(&mut self, test: Test, scope: Option<usize>) -> Result<(), FileError> {
-        let text =
-            test.printed.as_ref().map(|text| text.failure.text.len() + text.output.text.len());
-        let message = match &test.outcome {
-            Outcome::Failed { message, .. } => message.len(),
-            _ => 0,
-        };
-        self.case_count_and_bytes.0 += 1;
-        self.case_count_and_bytes.1 += test.name.len() + message + text.unwrap_or_default();
+        let attempts = test.attempts.iter().map(Attempt::bytes).sum::<usize>();
+        let source = test.defined_at.as_ref().map_or(0, String::len);
+        self.case_count_and_bytes.0 += test.attempts.len().max(1);
+        self.case_count_and_bytes.1 += test.name.len() + source + attempts;
         if self.case_count_and_bytes.0 > MAX_RUN_CASES {
             return Err(FileError::Limit {
                 most: MAX_RUN_CASES as u64,
@@ -70,21 +67,25 @@ impl FileResults {
     pub(crate) fn fill_missing_messages(&mut self, prefix: &str, text: &str) {
         let newest = self.cases.iter_mut().rev().take(MAX_LOOKBACK);
         for (test, _) in newest.filter(|(test, _)| test.name.starts_with(prefix)) {
-            if let Outcome::Failed { message, .. } = &mut test.outcome
-                && message.is_empty()
+            let failure = test.attempts.last_mut().and_then(|attempt| attempt.failures.first_mut());
+            if let Some(failure) = failure.filter(|failure| failure.message.is_empty())
                 && self.case_count_and_bytes.1 <= MAX_TOTAL_CASE_BYTES
             {
                 self.case_count_and_bytes.1 += text.len();
-                text.clone_into(message);
+                text.clone_into(&mut failure.message);
             }
         }
+    }
+
+    pub(crate) fn has_failure(&self) -> bool {
+        self.cases.iter().any(|(test, _)| test.failed_attempt().is_some())
     }
 
     pub(crate) fn merge_status(&mut self, status: ReportedRunStatus) {
         self.reported_status = std::mem::take(&mut self.reported_status).worst(status);
     }
 
-    /// Takes the cases, with the attempts of a test joined.
+    /// Takes the cases, with the attempts of a test joined, and different tests of one name numbered.
     pub(crate) fn take_tests(&mut self) -> Vec<Test> {
         let mut cases = std::mem::take(&mut self.cases);
         cases.sort_by(|a, b| (&a.0.name, a.1).cmp(&(&b.0.name, b.1)));
@@ -97,14 +98,27 @@ impl FileResults {
                     && kept.has_failed()
                     && next.outcome.failed() == Some(false)
                 {
-                    (kept.outcome, kept.printed) = (Outcome::Flaked, None);
+                    kept.outcome = Outcome::Flaked;
                 }
-                let attempts = kept.attempts.saturating_add(next.attempts);
+                let times_run = kept.times_run.saturating_add(next.times_run);
                 keep_worse(kept, next);
-                kept.attempts = attempts;
+                kept.times_run = times_run;
             }
             is_retry
         });
+        for namesakes in
+            cases.chunk_by_mut(|a, b| a.0.name == b.0.name && a.1.is_none() && b.1.is_none())
+        {
+            // The length comes first, so that line 9 sorts before line 10.
+            namesakes.sort_by_cached_key(|(test, _)| {
+                (
+                    test.defined_at.clone().map(|place| (place.len(), place)),
+                    Reverse(test.outcome.severity()),
+                )
+            });
+            let specs = namesakes.iter_mut().filter(|(test, _)| test.role == TestRole::Test);
+            specs.zip(1..).for_each(|((test, _), occurrence)| test.occurrence = occurrence);
+        }
         cases.into_iter().map(|(test, _)| test).collect()
     }
 }
@@ -143,19 +157,24 @@ pub(crate) fn test_from_case(class: &str, name: &str, outcome: Outcome) -> Test 
 pub(crate) fn merge_tests(from_reports: Vec<Test>, mut tests: Vec<Test>) -> Vec<Test> {
     if !from_reports.is_empty() && !tests.is_empty() {
         // A JUnit file beside a JSON report has the same specs, but spells their names differently.
-        let names = BTreeMap::from_iter(
-            from_reports.iter().map(|test| (TestKey::of(&test.name), &test.name)),
-        );
-        for test in &mut tests {
-            if let Some(name) = names.get(&TestKey::of(&test.name)) {
-                test.name.clone_from(name);
+        let mut reported: BTreeMap<_, &Test> = BTreeMap::new();
+        for test in &from_reports {
+            let worst = reported.entry(TestKey::of(&test.name)).or_insert(test);
+            if test.outcome.severity() > worst.outcome.severity() {
+                *worst = test;
             }
         }
+        // The report says more. A case counts beside it only if it is worse.
+        tests.retain_mut(|test| {
+            let Some(worst) = reported.get(&TestKey::of(&test.name)) else { return true };
+            (test.name, test.occurrence) = (worst.name.clone(), worst.occurrence);
+            test.outcome.severity() > worst.outcome.severity()
+        });
     }
     tests.splice(..0, from_reports);
-    tests.sort_by(|a, b| a.name.cmp(&b.name));
+    tests.sort_by(|a, b| a.id().cmp(&b.id()));
     tests.dedup_by(|next, kept| {
-        let is_same = next.name == kept.name;
+        let is_same = next.id() == kept.id();
         if is_same {
             keep_worse(kept, next);
         }
@@ -165,12 +184,15 @@ pub(crate) fn merge_tests(from_reports: Vec<Test>, mut tests: Vec<Test>) -> Vec<
     tests
 }
 
+/// Joins two results of one test. It gets the worse outcome, and the attempts of both.
 fn keep_worse(kept: &mut Test, next: &mut Test) {
-    let lacks_result = kept.lacks_result || next.lacks_result;
+    let mut attempts = std::mem::take(&mut kept.attempts);
+    attempts.append(&mut next.attempts);
     if next.outcome.severity() > kept.outcome.severity() {
-        *kept = replace(next, Test::new(String::new(), TestRole::Test, Outcome::Skipped));
+        std::mem::swap(kept, next);
     }
-    kept.lacks_result = lacks_result;
+    kept.attempts = attempts;
+    kept.is_cut_short |= next.is_cut_short;
 }
 
 /// Gives the role [`TestRole::Repeat`] to parent tests and runner steps that failed or flaked only because another test

@@ -1,6 +1,7 @@
 //! Streams the result files of a run from a tool other than Multibeam, and groups them into targets (configurations
 //! under test).
 
+use crate::cause;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read;
@@ -15,13 +16,14 @@ use serde_json::value::RawValue;
 
 use crate::archive::visit_archive_files;
 use crate::cases::{FileResults, merge_tests};
-use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
+use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::{FileError, ReadError, Warning};
 use crate::files::{file_name_lossy, is_ignored_entry};
 use crate::formats::{self, Format, ginkgo, go, junit, prow};
 use crate::layout::is_generic_dir;
-use crate::model::{Run, TargetRun, Test, TestRole};
+use crate::model::{Run, TargetRun};
 use crate::roster::SpecRoster;
+use crate::test::Test;
 
 /// Called for each spec in a Ginkgo JSON report, with the report's directory as in [`TargetRun::directories`].
 pub type SpecObserver<'a> = &'a mut dyn FnMut(&str, &SpecSummary, &RawValue);
@@ -166,14 +168,9 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         let result = match &format {
             Format::Junit => junit::read(input, path, &mut content),
             Format::Go => go::read(input, path, &mut content),
-            Format::Ginkgo => match &mut self.observer {
-                Some(observer) => {
-                    ginkgo::collect_results_observed(input, &mut content, &mut |spec, raw| {
-                        observer(relative_dir, spec, raw);
-                    })
-                }
-                None => ginkgo::collect_results(input, &mut content),
-            },
+            Format::Ginkgo => ginkgo::read(input, &[], &mut content, &mut |spec, raw| {
+                self.observer.iter_mut().for_each(|observer| observer(relative_dir, spec, raw));
+            }),
             Format::Log => {
                 // The log is only supplementary, so read errors are ignored. Its specs are not needed.
                 directory.log =
@@ -354,9 +351,7 @@ impl DirectoryResults {
         let [ginkgo_roster, other_roster] = self.rosters;
         target.roster = if self.ginkgo_tests.is_empty() { other_roster } else { ginkgo_roster };
         target.tests = merge_tests(self.ginkgo_tests, self.tests);
-        target.end = TargetRunStatus::from_outcomes(
-            status,
-            target.tests.iter().map(|test| (&test.outcome, test.role == TestRole::Test)),
-        );
+        target.end = target.status_with(status);
+        cause::diagnose(target);
     }
 }

@@ -36,7 +36,7 @@ pub(crate) fn add_contexts_from_dir(target: &mut TargetRun, directory: &Path) {
 
 /// Copies a context into its target's results: the properties of the clusters ("facts"), and the reasons for skipped
 /// specs.
-pub fn add_context(target: &mut TargetRun, context: TargetContext) {
+fn add_context(target: &mut TargetRun, context: TargetContext) {
     for (fact, values) in context.cluster_facts {
         let values: Vec<String> = values.into_iter().collect();
         target.facts.insert(format!("{CLUSTER_FACT_PREFIX}{fact}"), values.join("\n"));

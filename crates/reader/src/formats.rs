@@ -4,11 +4,11 @@
 //! `go test -json`. A file with other content is skipped, unless its name promises results, as `junit_01.xml` does:
 //! then it is an error. Files may be in UTF-8 or UTF-16.
 
-pub mod ginkgo;
+pub(crate) mod ginkgo;
 pub(crate) mod go;
 pub(crate) mod junit;
 pub(crate) mod manual;
-pub mod message;
+pub(crate) mod message;
 pub(crate) mod prow;
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};

@@ -16,7 +16,7 @@
 //! [`read`] takes the path of one run: a Multibeam run, a Sonobuoy archive, a Hydrophone or Prow directory, or a single
 //! file of JUnit, Ginkgo JSON, or `go test -json`. [`discover_runs`] takes a tree of many runs, and returns a [`RunLocation`]
 //! for each. Both lead to a [`Run`], which has a [`TargetRun`] with the [`Test`]s of each target (configuration under
-//! test).
+//! test). A test has [attempts](attempt::Attempt), each with all its failures, its output, and its cause.
 //!
 //! Results are interpreted only here, so that all commands and reports agree:
 //!
@@ -26,6 +26,7 @@
 //! | Which run and target does a file belong to? | [`discover_runs`] |
 //! | Which run is newer? | [`order`] |
 //! | What is a retry, and what only repeats another failure? | [`Test::outcome`], [`TestRole`] |
+//! | How many specs passed? Which failures belong together? | [`TargetRun::counts`], [`groups`] |
 //! | How did a run end? | [`TargetRunStatus::from_outcomes`] |
 //! | Is a failure consistent, flaky, new, or fixed? | [`trend`] |
 //!
@@ -37,28 +38,34 @@
 //! verification must parse JUnit files as strictly as the CNCF's conformance bot does.
 
 mod archive;
+pub mod attempt;
 mod cases;
+mod cause;
 pub mod checksums;
 mod collect;
 mod context;
 mod end;
 mod error;
+pub mod evidence;
 mod files;
 pub mod formats;
+pub mod groups;
 mod layout;
 pub mod limits;
 mod location;
+pub mod message;
 mod metadata;
 mod model;
 pub mod order;
 mod outcome;
-pub mod outcomes;
+pub mod output;
 pub mod own;
 pub mod plugins;
 pub mod recorded;
 pub mod roster;
 mod search;
 mod sonobuoy;
+pub mod test;
 mod time;
 pub mod trend;
 pub mod unpack;
@@ -71,11 +78,10 @@ pub use collect::SpecObserver;
 pub use end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
 pub use error::{FileError, ReadError, Warning};
 pub use files::read_file_with_limit;
-pub use location::{RunLocation, RunLocationKind, read, read_with_observer};
-pub use model::{
-    Run, TargetRun, Test, TestRole, into_run_outcomes, mark_unselected_failures_skipped,
-};
-pub use outcome::Outcome;
+pub use location::{RunLocation, RunLocationKind, read, read_from_memory, read_with_observer};
+pub use model::{Run, TargetRun};
+pub use outcome::{FailureKind, NoResultCause, Outcome};
 pub use own::RunResults;
 pub use search::{DiscoveredRuns, discover_runs, find_with_unfinished};
 pub use sonobuoy::sonobuoy_results;
+pub use test::{Test, TestRole};

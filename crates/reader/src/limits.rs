@@ -43,3 +43,10 @@ pub(crate) const MAX_SKIP_REASON_BYTES: usize = 300;
 
 /// Bytes of a `context.json`.
 pub(crate) const MAX_CONTEXT_BYTES: u64 = 4 << 20;
+
+/// Bytes that are kept of a message, a stack, or a report entry in a JSON report of Ginkgo.
+pub(crate) const MAX_MESSAGE_BYTES: usize = 16 << 10;
+
+/// Bytes of the output and stacks of failures that are kept of one JSON report of Ginkgo. Twice as much is kept for
+/// failures with a message of their own.
+pub(crate) const MAX_REPORT_TEXT_BYTES: usize = 24 << 20;

@@ -1,5 +1,10 @@
 //! Reads the test results of one run from a directory, an archive, or a file.
 
+use crate::cases::{FileResults, merge_tests};
+use crate::cause;
+use crate::formats::ginkgo;
+use crate::unpack::UnpackedRuns;
+use multibeam_ginkgo::render::MemorySource;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
@@ -51,7 +56,8 @@ pub enum RunLocationKind {
 }
 
 /// Reads one run from a directory, an archive, or a file. Each directory with results is a target, together with
-/// generic subdirectories such as `artifacts`. A Prow build is one target. Times far after `now` are ignored.
+/// generic subdirectories such as `artifacts`. A Prow build is one target. A path that has nothing but one run of
+/// Multibeam gives that run. Times far after `now` are ignored.
 ///
 /// # Errors
 /// If the path has no results, or cannot be read at all. Errors in individual files are returned in [`Run::errors`]
@@ -60,8 +66,7 @@ pub fn read(path: &Path, now: Timestamp) -> Result<Run, ReadError> {
     read_with_observer(path, now, None)
 }
 
-/// Reads one run like [`read`]. For runs of other tools, `observer` also receives the raw JSON of each spec in a Ginkgo
-/// report.
+/// Reads one run like [`read`]. `observer` also receives the raw JSON of each spec in a Ginkgo report.
 ///
 /// # Errors
 /// As [`read`].
@@ -70,8 +75,11 @@ pub fn read_with_observer(
     now: Timestamp,
     observer: Option<SpecObserver<'_>>,
 ) -> Result<Run, ReadError> {
-    if own::has_results(path) {
-        return Ok(sanitize_times(RunResults::in_directory(path.to_owned())?.read(), path, now));
+    let unpacked = UnpackedRuns::around_own_run(path)?;
+    let own = unpacked.as_ref().map_or(path, |unpacked| &unpacked.locations[0].path);
+    if own::has_results(own) {
+        let results = RunResults::in_directory(own.to_owned())?;
+        return Ok(sanitize_times(results.read_with(own, observer), path, now));
     }
     let canonical = fs::canonicalize(path).map_err(ReadError::io(path))?;
     let mut collector = ResultCollector::new(path, observer);
@@ -85,6 +93,24 @@ pub fn read_with_observer(
     let mut run = collector.finish(layout::infer_names(&canonical, &canonical).run, None, false)?;
     run.warnings.extend(warnings);
     Ok(sanitize_times(run, path, now))
+}
+
+/// Reads a Ginkgo report in memory as a run with one target. Both get `name`.
+///
+/// # Errors
+/// If the report of a spec is invalid, or a limit is exceeded.
+pub fn read_from_memory(name: &str, report: &MemorySource) -> Result<Run, ReadError> {
+    let mut content = FileResults::default();
+    ginkgo::read_memory(report, &mut content)
+        .map_err(|error| ReadError::file(Path::new(name), error))?;
+    let tests = merge_tests(content.take_tests(), Vec::new());
+    let (name, FileResults { suites, roster, started, reported_status, .. }) =
+        (name.to_owned(), content);
+    let mut target =
+        TargetRun { name: name.clone(), tests, suites, roster, started, ..TargetRun::default() };
+    target.end = target.status_with(reported_status);
+    cause::diagnose(&mut target);
+    Ok(Run { id: name.clone(), name, started, targets: vec![target], ..Run::default() })
 }
 
 /// Discards start times in the future, which would make the run the newest forever, and sets the modification time.

@@ -3,6 +3,7 @@
 //! The start time in a run's files decides. A run without one is ordered among its target's runs by the number or date
 //! in its name. The directory's modification time is the last resort, because copying changes it.
 
+use crate::model::Run;
 use std::collections::BTreeMap;
 
 use multibeam_model::Timestamp;
@@ -89,6 +90,18 @@ fn numbers(run: &str) -> Vec<u64> {
     let words = run.split(|c: char| c == 'T' || !c.is_alphanumeric());
     let words = words.map(|word| number(word).filter(|_| !is_commit(word)));
     words.skip_while(Option::is_none).map_while(|number| number).collect()
+}
+
+/// Gives the runs that lack a start time their [sort time](assign_sort_times).
+pub fn assign_start_times(runs: &mut [Run]) {
+    let inputs = runs.iter().map(|run| RunSortInput {
+        target: "",
+        run: &run.name,
+        started: run.started,
+        written: run.written,
+    });
+    let times = assign_sort_times(&Vec::from_iter(inputs));
+    runs.iter_mut().zip(times).for_each(|(run, assigned)| run.started = Some(assigned.time));
 }
 
 #[cfg(test)]

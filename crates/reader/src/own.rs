@@ -5,9 +5,12 @@
 
 mod summary;
 
+use crate::collect::SpecObserver;
+use multibeam_ginkgo::report::SpecSummary;
+use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{BufReader, ErrorKind};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use multibeam_model::outcome::Verdict;
@@ -22,21 +25,18 @@ use multibeam_run_format::summary::RunState;
 use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_text::decode;
 use serde::de::Error as _;
-pub use summary::{run_from_summary, tests_from_report};
-pub use summary::{run_with_rosters, tests_with_roster};
+pub use summary::{TargetReport, assemble};
 
-use crate::cases::{FileResults, merge_tests};
+use crate::cases::FileResults;
 use crate::checksums::{Checksums, checksums_list_run_json, is_essential_file, read_verified_json};
-pub use crate::context::{add_context, read_contexts};
-use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
+pub use crate::context::read_contexts;
 pub use crate::error::NoResultsReason;
 use crate::error::ReadError;
 use crate::files::read_file_with_limit;
-use crate::formats::junit;
+use crate::formats::{ginkgo, junit};
 use crate::limits::{MAX_EARLIER_REPORT_BYTES, MAX_EARLIER_RUNS, MAX_SUMMARY_BYTES};
-use crate::model::{Run, TargetRun, Test, mark_unselected_failures_skipped};
-use crate::roster::SpecRoster;
-use crate::{context, plugins};
+use crate::model::{Run, TargetRun};
+use crate::plugins;
 
 /// The files of a run of Multibeam.
 #[derive(Clone, Debug)]
@@ -289,34 +289,19 @@ impl RunResults {
 
     /// Reads the tests of all targets.
     pub fn read(&self) -> Run {
-        let mut plugin_status = Vec::new();
-        let target_tests = self.summary.targets.iter().map(|target| {
-            let plugin_results =
-                plugins::read_tests_and_status(&self.summary, &self.directory.join(&target.dir));
-            plugin_status.push(
-                plugin_results
-                    .as_ref()
-                    .map(|(_, plugin_status)| plugin_status.clone())
-                    .unwrap_or_default(),
-            );
-            let (mut tests, roster) = self.tests(target)?;
-            tests.extend(plugin_results?.0);
-            self.verify_plugin_checksums(target)?;
-            tests.sort_by(|a, b| a.name.cmp(&b.name));
-            Ok((tests, roster))
+        self.read_with(&self.directory, None)
+    }
+
+    /// Like [`Self::read`], with the evidence of the run directory `evidence`. `observer` also receives the raw JSON of
+    /// each spec.
+    pub fn read_with(&self, evidence: &Path, mut observer: Option<SpecObserver<'_>>) -> Run {
+        let reports = self.summary.targets.iter().map(|target| {
+            let report = self.report(target, &mut |spec, raw| {
+                observer.iter_mut().for_each(|observer| observer(&target.dir, spec, raw));
+            })?;
+            self.verify_plugin_checksums(target).map(|()| TargetReport(report))
         });
-        let mut run = run_with_rosters(&self.summary, target_tests);
-        for (target, summary) in run.targets.iter_mut().zip(&self.summary.targets) {
-            context::add_contexts_from_dir(target, &self.directory.join(&summary.dir));
-        }
-        for (target, plugin_status) in run.targets.iter_mut().zip(plugin_status) {
-            if plugin_status != ReportedRunStatus::Nothing
-                && !matches!(target.end, TargetRunStatus::Incomplete(IncompleteReason::Unreadable))
-            {
-                target.end = TargetRunStatus::from_outcomes(plugin_status, []);
-            }
-        }
-        run
+        assemble(&self.summary, reports, &self.directory, evidence)
     }
 
     /// Adds the tests and verdicts of Sonobuoy plugins to the targets in the summary. This is only for display:
@@ -343,30 +328,33 @@ impl RunResults {
         self
     }
 
-    /// The tests of a target and its roster (the list of all specs, including those that did not run). They come from
-    /// its report, or from its JUnit file if only that was kept.
-    fn tests(&self, target: &TargetJson) -> Result<(Vec<Test>, SpecRoster), ReadError> {
-        let directory = self.directory.join(&target.dir);
-        let report_error = match self.open_target_file(target, REPORT_JSON) {
+    /// Reads a target's report, or its JUnit file if only that was kept.
+    fn report(
+        &self,
+        target: &TargetJson,
+        observer: &mut dyn FnMut(&SpecSummary, &RawValue),
+    ) -> Result<FileResults, ReadError> {
+        let (directory, mut content) = (self.directory.join(&target.dir), FileResults::default());
+        let missing = match self.open_target_file(target, REPORT_JSON) {
             Ok((file, _)) => {
-                return tests_with_roster(BufReader::new(file), &directory.join(REPORT_JSON));
+                let result = ginkgo::read(file, &target.sessions, &mut content, observer);
+                return result
+                    .map(|()| content)
+                    .map_err(|error| ReadError::file(&directory.join(REPORT_JSON), error));
             }
-            Err(error) => error,
+            Err(error) if matches!(&error, ReadError::Io { source, .. } if source.kind() == ErrorKind::NotFound) => {
+                error
+            }
+            Err(error) => return Err(error),
         };
-        if !matches!(&report_error, ReadError::Io { source, .. } if source.kind() == ErrorKind::NotFound)
-        {
-            return Err(report_error);
-        }
-        let mut content = FileResults::default();
         let path = directory.join(JUNIT);
         if path.exists() {
             let (file, _) = self.open_target_file(target, JUNIT)?;
             junit::read(file, &path, &mut content)
                 .map_err(|error| ReadError::file(&path, error))?;
         }
-        let tests = merge_tests(Vec::new(), content.take_tests());
         let has_files = target.suite.is_some() && target.verdict.is_some();
-        if tests.is_empty() && has_files { Err(report_error) } else { Ok((tests, content.roster)) }
+        if content.case_count_and_bytes.0 == 0 && has_files { Err(missing) } else { Ok(content) }
     }
 
     /// Reads the newest earlier runs in `results` that share a target with this run, up to `MAX_EARLIER_RUNS` and
@@ -395,9 +383,6 @@ impl RunResults {
                 bytes += size;
                 bytes <= MAX_EARLIER_REPORT_BYTES
             });
-        let mut runs =
-            Vec::from_iter(within_budget.take(MAX_EARLIER_RUNS).map(|(_, other)| other.read()));
-        mark_unselected_failures_skipped(&mut runs);
-        runs
+        within_budget.take(MAX_EARLIER_RUNS).map(|(_, other)| other.read().without_text()).collect()
     }
 }

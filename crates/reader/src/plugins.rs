@@ -1,6 +1,7 @@
 //! Reads the results of a run's Sonobuoy-style plugins. A plugin's tests count as tests of the target (configuration
 //! under test) that it ran on, under the name `plugin NAME: TEST`.
 
+use crate::attempt::AttemptFailure;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fs::{self, File};
@@ -22,8 +23,8 @@ use crate::error::{FileError, ReadError};
 use crate::files::{file_name_lossy, read_file_with_limit};
 use crate::formats::{self, go, junit, manual};
 use crate::limits::{MAX_RUN_FILES, MAX_SUMMARY_BYTES};
-use crate::model::{Test, TestRole};
-use crate::outcomes::Outcome;
+use crate::outcome::Outcome;
+use crate::test::{Test, TestRole};
 
 /// The prefix of plugin test names.
 const TEST_NAME_PREFIX: &str = "plugin ";
@@ -151,7 +152,7 @@ pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
     let directory = target_dir.join(PLUGINS).join(&record.name);
     let (mut content, mut error) = (FileResults::default(), None);
     // Each test, with the nodes on which it has failed.
-    let mut by_name: BTreeMap<String, (Test, Vec<&str>)> = BTreeMap::new();
+    let mut by_name: BTreeMap<(String, u32), (Test, Vec<&str>)> = BTreeMap::new();
     for pod in record.pods.iter().filter(|pod| pod.error.is_none()) {
         let files = result_files(&directory, record, &pod.node).and_then(|files| {
             if files.is_empty() {
@@ -173,7 +174,7 @@ pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
         for test in merge_tests(Vec::new(), content.take_tests()) {
             let failed_on = test.has_failed().then_some(pod.node.as_str());
             let weight = |test: &Test| (test.outcome.severity(), test.role != TestRole::Repeat);
-            match by_name.entry(test.name.clone()) {
+            match by_name.entry((test.name.clone(), test.occurrence)) {
                 Entry::Vacant(entry) => _ = entry.insert((test, Vec::from_iter(failed_on))),
                 Entry::Occupied(entry) => {
                     let (existing, nodes) = entry.into_mut();
@@ -206,8 +207,9 @@ fn qualify_test(record: &PluginJson, mut test: Test, failed_on: &[&str]) -> Test
     let prefix = format!("{TEST_NAME_PREFIX}{}: ", record.name);
     test.name.insert_str(0, &prefix);
     test.unqualified_name_offset += prefix.len();
-    if let (Driver::DaemonSet, Outcome::Failed { message, .. }) = (record.driver, &mut test.outcome)
-    {
+    let is_on_nodes = record.driver == Driver::DaemonSet && test.outcome.failed() == Some(true);
+    let failure = test.attempts.last_mut().and_then(|attempt| attempt.failures.first_mut());
+    if let Some(AttemptFailure { message, .. }) = failure.filter(|_| is_on_nodes) {
         let (listed, rest) = failed_on.split_at(failed_on.len().min(MAX_NAMED_NODES));
         let more =
             if rest.is_empty() { String::new() } else { format!(", and {} more", rest.len()) };

@@ -144,8 +144,8 @@ pub fn apply_metadata(
 /// The failed tests that a job never excuses. They are not taken from its problems, because only a job with known
 /// failures lists them, and the gate may get a file of its own.
 fn inexcusable_tests(target: &TargetRun) -> impl Iterator<Item = &String> {
-    let failed = target.tests.iter().filter(|test| test.has_failed()).map(|test| &test.name);
-    failed.filter(|name| target.roster.crashed_or_cut_short.contains(*name) || is_plugin_test(name))
+    let failed = target.tests.iter().filter(|test| test.has_failed());
+    failed.filter(|test| test.is_cut_short || is_plugin_test(&test.name)).map(|test| &test.name)
 }
 
 /// Adds an incomplete entry for each planned target that has no results, and attaches the run's metadata to all

@@ -2,6 +2,7 @@
 
 mod dialects;
 mod go;
+mod memory;
 mod trees;
 
 use std::fs;
@@ -9,8 +10,9 @@ use std::fs;
 use multibeam_model::Timestamp;
 use tempfile::TempDir;
 
-use crate::model::{Run, TargetRun, TestRole};
+use crate::model::{Run, TargetRun};
 use crate::outcome::Outcome;
+use crate::test::TestRole;
 
 /// The beginning of 2026.
 const NOW: Timestamp = Timestamp(1_767_225_600_000_000_000);
@@ -34,12 +36,12 @@ fn read(files: &[(&str, &str)]) -> Run {
 fn tests(target: &TargetRun) -> Vec<String> {
     let counted =
         target.tests.iter().filter(|test| test.role == TestRole::Test || test.has_failed());
-    let line = |test: &crate::model::Test| match &test.outcome {
+    let line = |test: &crate::test::Test| match &test.outcome {
         Outcome::Passed => format!("{} P", test.name),
         Outcome::Flaked => format!("{} R", test.name),
-        Outcome::Skipped => format!("{} S", test.name),
+        Outcome::Skipped(_) => format!("{} S", test.name),
         Outcome::Interrupted => format!("{} I", test.name),
-        Outcome::Failed { message, .. } => format!("{}: {message}", test.name),
+        Outcome::Failed { .. } => format!("{}: {}", test.name, test.message()),
     };
     counted.map(line).collect()
 }

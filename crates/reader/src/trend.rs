@@ -92,7 +92,7 @@ impl From<Option<&Outcome>> for TestObservation {
             Some(Outcome::Passed) => Self::Result(CountedResult::Passed),
             Some(Outcome::Flaked) => Self::Result(CountedResult::Retried),
             Some(Outcome::Failed { .. }) => Self::Result(CountedResult::Failed),
-            Some(Outcome::Skipped | Outcome::Interrupted) => Self::Skipped,
+            Some(Outcome::Skipped(_) | Outcome::Interrupted) => Self::Skipped,
             None => Self::Absent,
         }
     }

@@ -102,6 +102,29 @@ pub struct UnpackedRuns {
 }
 
 impl UnpackedRuns {
+    /// Finds the runs in `path`, and unpacks the archives that have runs of Multibeam.
+    ///
+    /// # Errors
+    /// If `path` cannot be searched, or such an archive cannot be unpacked.
+    pub fn at(path: &Path) -> Result<Self, ReadError> {
+        let mut unpacked = Self::default();
+        match find_with_unfinished(path) {
+            Err(ReadError::NoRuns { .. }) => {}
+            found => found?.places.iter().try_for_each(|place| unpacked.add(place).map(drop))?,
+        }
+        Ok(unpacked)
+    }
+
+    /// Like [`Self::at`], if `path` encloses one run of Multibeam and no other results.
+    pub(crate) fn around_own_run(path: &Path) -> Result<Option<Self>, ReadError> {
+        if crate::own::has_results(path) {
+            return Ok(None);
+        }
+        let unpacked = Self::at(path)?;
+        Ok(matches!(&unpacked.locations[..], [only] if only.kind == RunLocationKind::Own)
+            .then_some(unpacked))
+    }
+
     /// Adds a location. If it is an archive with a Multibeam run, at any depth, this adds all runs in it instead. Returns
     /// whether a Multibeam run was added.
     ///

@@ -10,6 +10,7 @@
 
 pub mod archive;
 pub mod build;
+pub mod cause;
 mod conclusion;
 pub mod context;
 mod error;

@@ -3,6 +3,7 @@
 //!
 //! Keys that were added after the first release have defaults, so that older files can be read.
 
+use crate::cause::RecordedCause;
 use multibeam_model::round::{Round, is_repeat_mode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -27,6 +28,9 @@ pub(crate) const RUN_JSON_FORMAT: u32 = 1;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(remote = "Self", rename_all = "camelCase")]
 pub struct RunJson {
+    /// The known causes of failures, the most frequent first. They are added together with the HTML report.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<RecordedCause>,
     /// `RUN_JSON_FORMAT`.
     pub format: u32,
     /// The version of Multibeam that made the results; empty if it is not known.
@@ -200,6 +204,9 @@ pub struct SessionJson {
     /// How many reports in `report.json` are from this session. Reports are in session order. Absent in older files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reports: Option<usize>,
+    /// In a merged run, the number of the job that had this session. Absent in merges before 0.9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub job: Option<usize>,
 }
 
 /// An attempt to run a group (one spec, or an Ordered container) that was lost, for example because its worker stopped

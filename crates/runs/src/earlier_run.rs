@@ -1,6 +1,7 @@
 //! Reads the results of an earlier run, so that its specs can be rerun. A `--repeat` run stores each repetition (round)
 //! as a separate target. This module maps those back to the name of the user's original target.
 
+use crate::fetch::fetch_reports;
 use std::path::Path;
 
 use multibeam_ginkgo::argv::quote_meta;
@@ -8,10 +9,9 @@ use multibeam_model::round::Round;
 use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_reader::own::{self, is_from_other_tool};
-use multibeam_reader::{Run, RunResults, plugins};
+use multibeam_reader::{Run, RunResults};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_run_format::RunJson;
-use multibeam_run_format::layout::REPORT_JSON;
 use multibeam_support::error::Error;
 use multibeam_support::location::Location;
 use multibeam_support::notice::Notices;
@@ -57,20 +57,10 @@ impl Ledger {
     /// Reads the tests of each target: suite results from the ledger, and plugin results from `directory`.
     async fn read_tests(&self, summary: RunJson, directory: &Path) -> Result<Run, Error> {
         let summary = summary.stopped();
-        let mut tests_by_target = Vec::new();
-        for (index, target) in (0..).zip(&summary.targets) {
-            let mut tests =
-                plugins::read_tests_and_status(&summary, &directory.join(&target.dir))?.0;
-            if target.suite.is_some() {
-                let parse = |report| own::tests_from_report(report, Path::new(REPORT_JSON));
-                tests.extend(
-                    fetch::parse_target_file(&self.results, &self.run, index, REPORT_JSON, parse)
-                        .await??,
-                );
-            }
-            tests_by_target.push(Ok(tests));
-        }
-        Ok(strip_round_names(own::run_from_summary(&summary, tests_by_target), &summary))
+        let reports =
+            fetch_reports(&self.results, &summary, |target| target.suite.is_some()).await?;
+        let run = own::assemble(&summary, reports, directory, directory).require_readable()?;
+        Ok(strip_round_names(run, &summary))
     }
 
     async fn close(self) {

@@ -1,6 +1,10 @@
 //! Fetches a run's result files over gRPC from the aggregator, the service that generates them from the ledger (the
 //! run's database).
 
+use multibeam_reader::ReadError;
+use multibeam_reader::own::TargetReport;
+use multibeam_run_format::TargetJson;
+use multibeam_run_format::layout::REPORT_JSON;
 use std::fs;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
@@ -210,7 +214,7 @@ pub(crate) async fn parse_target_file<T: Send + 'static>(
     run: &str,
     target: u32,
     file: &str,
-    parse: fn(BufReader<DownloadReader>) -> T,
+    parse: impl FnOnce(BufReader<DownloadReader>) -> T + Send + 'static,
 ) -> Result<T, FetchError> {
     let path = Path::new(file);
     let mut download = FileDownload::open(results, run, Some(target), file, path).await?;
@@ -323,4 +327,24 @@ impl<'a> FileDownload<'a> {
 
 fn fetch_error(path: &Path, status: Status) -> FetchError {
     FetchError::Refused { file: path.display().to_string(), status: Box::new(status) }
+}
+
+/// Reads the reports of a run's targets from its ledger. Those that are not `wanted` are empty.
+pub(crate) async fn fetch_reports(
+    results: &ResultsClient<Endpoints>,
+    summary: &RunJson,
+    wanted: impl Fn(&TargetJson) -> bool,
+) -> Result<Vec<Result<TargetReport, ReadError>>, FetchError> {
+    let mut reports = Vec::new();
+    for (index, target) in (0..).zip(summary.targets.clone()) {
+        reports.push(if wanted(&target) {
+            parse_target_file(results, &summary.run, index, REPORT_JSON, move |report| {
+                TargetReport::read(report, &target)
+            })
+            .await?
+        } else {
+            Ok(TargetReport::default())
+        });
+    }
+    Ok(reports)
 }

@@ -6,15 +6,15 @@ use std::fs;
 use std::path::Path;
 
 use multibeam_coordinator::files::folder::TargetFileWriter;
-use multibeam_html_report::evidence::describe_lost_files;
-use multibeam_model::attachment::{CLUSTER_JSON, LOST_FILES_JSON, OmittedFiles};
+use multibeam_model::attachment::{CLUSTER_JSON, LOST_FILES_JSON};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::files_client::FilesClient;
 use multibeam_proto::coordinator::v1::{GetFilesRequest, TargetFile};
+use multibeam_reader::evidence::{describe_lost_files, is_evidence_file, read_lost_worker_files};
 use multibeam_run_format::RunJson;
 use multibeam_run_format::context::{CONTEXT_JSON, ClusterFacts, SkipWithReason, TargetContext};
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
-use multibeam_support::files::{MAX_TEXT, read_limited, write_error, write_json};
+use multibeam_support::files::{write_error, write_json};
 use multibeam_support::notice::Notices;
 use tonic::{Status, Streaming};
 
@@ -62,24 +62,31 @@ pub async fn fetch_worker_files(
     }
 }
 
-/// Fetches the context (cluster facts and skip reasons) of each target of a run.
-pub(super) async fn fetch_target_contexts(
+/// Fetches what the reader needs beside the reports into `directory`: the context of each target, and the findings in the
+/// evidence of those that are `failing`.
+pub(crate) async fn fetch_findings(
     client: &RunClient,
     summary: &RunJson,
-) -> Result<Vec<TargetContext>, Error> {
+    failing: &[bool],
+    directory: &Path,
+) -> Result<(), Error> {
     let request = RunRequest::fetch(client).await?;
-    let mut contexts = Vec::new();
-    for (index, target) in (0..).zip(&summary.targets) {
+    for ((index, target), has_failure) in (0..).zip(&summary.targets).zip(failing) {
         let mut files =
             WorkerFileStream::open(client, index, target_skips(request.as_ref(), &target.name))
                 .await?;
-        // Stop reading once each cluster's facts have arrived. The failure evidence that follows them can be large.
-        while files.collector.cluster_names.len() < target.clusters.len()
-            && files.next().await?.is_some()
-        {}
-        contexts.push(files.collector.context);
+        let mut writer = TargetFileWriter::open(directory.join(&target.dir));
+        // The clusters' facts come first. The evidence that follows them can be large.
+        while (*has_failure || files.collector.cluster_names.len() < target.clusters.len())
+            && let Some(file) = files.next().await?
+        {
+            if is_evidence_file(Path::new(&file.path)) {
+                writer.add(&file.path, &file.data).or_fail(ErrorKind::Environment)?;
+            }
+        }
+        write_target_context(&directory.join(&target.dir), &files.collector.context)?;
     }
-    Ok(contexts)
+    Ok(())
 }
 
 /// Writes the context of a target into its directory, unless it is empty.
@@ -106,16 +113,6 @@ pub async fn fetch_worker_file(client: &RunClient, dir: &str, path: &str) -> Opt
             return Some(file);
         }
     }
-}
-
-/// Reads the list of a target's worker files that the coordinator could not deliver. Returns `None` if there is no
-/// list, or if all listed files are already on disk from an earlier fetch.
-pub(crate) fn read_lost_worker_files(target_dir: &Path) -> Option<OmittedFiles> {
-    let lost: OmittedFiles =
-        serde_json::from_slice(&read_limited(&target_dir.join(LOST_FILES_JSON), MAX_TEXT).ok()?)
-            .ok()?;
-    let exists = |path: &&String| target_dir.join(path).exists();
-    (lost.files > lost.paths.iter().filter(exists).count() as u64).then_some(lost)
 }
 
 /// A stream of the files that workers uploaded for a target.

@@ -1,17 +1,17 @@
 //! The line format of `multibeam logs`, and how that log is rebuilt from result files if the run has no ledger
 //! (database).
 
+use multibeam_reader::SpecObserver;
+use multibeam_reader::output::AttemptText;
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use multibeam_aggregator::render::spec_log_lines;
 use multibeam_ginkgo::report::{SpecReport, SpecSummary};
-use multibeam_ginkgo::spec::match_text;
 use multibeam_model::SpecState;
 use multibeam_model::spec_id::{SpecId, SpecList};
 use multibeam_reader::own::is_from_other_tool;
 use multibeam_reader::{Outcome, RunResults, TargetRun, Test, read_with_observer};
-use multibeam_run_format::layout::REPORT_JSON;
 use multibeam_support::clock::now;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
@@ -62,7 +62,7 @@ pub fn rebuild_log_from_files(
     let selected = match filter.spec {
         Some(name) => {
             let mut specs = BTreeSet::new();
-            for_each_report(results_dir, run, &targets, &mut |_, spec, _| {
+            for_each_report(results_dir, run, &mut |_, spec, _| {
                 specs.extend(spec.is_spec().then(|| spec.id()))
             })?;
             let reported_names: BTreeSet<String> =
@@ -82,8 +82,8 @@ pub fn rebuild_log_from_files(
             |target: &&TargetRun| target.directories.iter().any(|candidate| candidate == directory);
         let Some(target) = targets.iter().find(has_directory) else { return };
         targets_with_report.insert(&target.name);
-        let text = match_text(&spec.container_texts, &spec.leaf_text);
-        if spec.is_spec()
+        let text = spec.name();
+        if (spec.is_spec() || spec.state.is_failure())
             && !spec.is_unselected()
             && selected.as_ref().is_none_or(|selected| selected.contains(&spec.id()))
         {
@@ -95,7 +95,7 @@ pub fn rebuild_log_from_files(
             }
         }
     };
-    for_each_report(results_dir, run, &targets, &mut emit_report)?;
+    for_each_report(results_dir, run, &mut emit_report)?;
     let is_selected = |text: &str| {
         selected.as_ref().is_none_or(|selected| selected.iter().any(|spec| spec.text() == text))
     };
@@ -111,42 +111,36 @@ pub fn rebuild_log_from_files(
 fn for_each_report(
     results_dir: &Path,
     run: Option<&str>,
-    targets: &[TargetRun],
-    visit: &mut dyn FnMut(&str, &SpecSummary, &RawValue),
+    visit: SpecObserver<'_>,
 ) -> Result<(), Error> {
-    if let Some(path) = run.map(Path::new).filter(|path| is_from_other_tool(results_dir, path)) {
-        read_with_observer(path, now(), Some(visit))?;
-    } else {
-        let run_results = RunResults::open(results_dir, run)?;
-        for directory in targets.iter().flat_map(|target| &target.directories) {
-            let report = run_results.directory.join(directory).join(REPORT_JSON);
-            if report.is_file() {
-                read_with_observer(
-                    &report,
-                    now(),
-                    Some(&mut |_, spec, raw| visit(directory, spec, raw)),
-                )?;
-            }
-        }
-    }
-    Ok(())
+    let path = match run.map(Path::new).filter(|path| is_from_other_tool(results_dir, path)) {
+        Some(path) => path.to_owned(),
+        None => RunResults::open(results_dir, run)?.directory,
+    };
+    Ok(read_with_observer(&path, now(), Some(visit)).map(drop)?)
 }
 
-/// Formats the log lines of a test that has no Ginkgo report. Only failed tests have output (`printed`), and only its
-/// beginning is available.
+/// Formats the log lines of a test that has no Ginkgo report. Only failed tests have output, and only its beginning.
 fn test_lines(target: &str, test: &Test) -> Vec<String> {
-    let (state, mut text) = match &test.outcome {
-        Outcome::Failed { state, message } => (*state, message.clone()),
-        Outcome::Passed | Outcome::Flaked => (SpecState::Passed, String::new()),
-        Outcome::Skipped | Outcome::Interrupted => return Vec::new(),
+    let state = match test.outcome {
+        Outcome::Failed { state, .. } => state,
+        Outcome::Passed | Outcome::Flaked => SpecState::Passed,
+        Outcome::Skipped(_) | Outcome::Interrupted => return Vec::new(),
     };
-    for excerpt in test.printed.iter().flat_map(|printed| [&printed.failure, &printed.output]) {
-        text = format!("{}\n{}", text.trim_end(), excerpt.text);
-        if excerpt.left_out > 0 {
-            text += &format!("\n… and {} more bytes in the file", excerpt.left_out);
+    let mut parts = Vec::new();
+    for attempt in &test.attempts {
+        parts.extend(attempt.failures.iter().map(ToString::to_string));
+        if let Some(AttemptText { log, .. }) = attempt.text.as_deref() {
+            parts.push([&*log.before, &log.after].concat());
+            parts.extend(
+                (log.left_after > 0)
+                    .then(|| format!("… and {} more bytes in the file", log.left_after)),
+            );
         }
     }
     let seconds = test.took.unwrap_or_default().as_secs_f64();
     let header = format!("[{target}] {state} {} [{seconds:.3} seconds]", test.name);
-    std::iter::once(header).chain(text.lines().map(|line| format!("{INDENT}{line}"))).collect()
+    std::iter::once(header)
+        .chain(parts.iter().flat_map(|part| part.lines()).map(|line| format!("{INDENT}{line}")))
+        .collect()
 }

@@ -2,11 +2,12 @@
 
 mod certificate;
 mod enclosed;
-mod evidence;
+
 pub mod html_report;
 mod other_tools;
 mod run_data;
 
+use crate::certification::read_certification_answers;
 use std::path::{Path, PathBuf};
 
 use multibeam_files::OutputDir;
@@ -24,8 +25,9 @@ use crate::checksums::{add_missing_checksums, has_final_checksums};
 use crate::paste::RunAt;
 use crate::run_json::add_failure_causes;
 
-pub use html_report::{HtmlReport, KnownCause};
+pub use html_report::HtmlReport;
 pub use multibeam_html_report::clusters::ClusterBreakdown;
+pub use multibeam_html_report::page::formatting::{describe_failed_step, state_of};
 pub(crate) use run_data::failed_suite_nodes;
 
 /// Writes the HTML report of a run or of another tool's results, and returns its path. `run` defaults to the newest
@@ -46,7 +48,7 @@ pub fn write_html_report(
                 Some(html) => html,
                 None => {
                     let run = other_tools::load_report_data(path, notices)?;
-                    render_standalone(&run, &[])
+                    render_standalone(&run)
                 }
             };
             (html, foreign_report_path(path))
@@ -88,8 +90,10 @@ pub fn write_report_and_checksums(
         Ok(run_data::ReportData { run, verifications }) => {
             let certification =
                 certification_answers(&run_results.summary, directory, verifications);
-            let report = HtmlReport::new(run, certification, path);
-            if !has_checksums && let Err(error) = add_failure_causes(dir_lock, &report) {
+            let report = HtmlReport::new(&run_results, run.results, certification, Some(path));
+            if !has_checksums
+                && let Err(error) = add_failure_causes(dir_lock, &run_results.summary, &report)
+            {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }
             report
@@ -97,7 +101,7 @@ pub fn write_report_and_checksums(
         Err(error) => {
             let _ = notices.announce_error(error);
             notices.note("the run has no HTML report (hint: `multibeam report` generates it)");
-            HtmlReport::read(&run_results.clone().with_plugins(), None)
+            HtmlReport { page: None, ..read_report(&run_results.clone().with_plugins()) }
         }
     };
     if !has_checksums
@@ -126,9 +130,12 @@ fn render_local_run(directory: &Path) -> Result<String, Error> {
 
 /// Reads the HTML report's path, the failures, and their causes for a run that another process has finished.
 pub fn read_report(run_results: &RunResults) -> HtmlReport {
-    HtmlReport::read(
+    let path = Some(run_results.directory.join(HTML_REPORT)).filter(|path| path.is_file());
+    HtmlReport::new(
         run_results,
-        Some(run_results.directory.join(HTML_REPORT)).filter(|path| path.is_file()),
+        run_results.read(),
+        read_certification_answers(&run_results.directory),
+        path,
     )
 }
 

@@ -18,10 +18,8 @@ use crate::read::send_reader_warnings;
 
 pub use grid_support::read_known_failures_text;
 pub use grid_support::select_runs_named;
-pub use grid_support::{
-    ensure_filter_matches, read_known_failures, report_url_for_test, warn_about_unused_notes,
-};
-pub use remote::fetch_test_history;
+pub use grid_support::{ensure_filter_matches, read_known_failures, warn_about_unused_notes};
+pub use remote::{fetch_run, fetch_test_history};
 pub use report_links::ReportLinks;
 
 /// Reads all results under `paths`. Results that were read before come from the `cache` directory, unless their files

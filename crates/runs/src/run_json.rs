@@ -63,14 +63,11 @@ pub fn write_run_json(dir_lock: &RunDirOwner, summary: &RunJson) -> Result<(), W
 /// Adds the failure causes and per-cluster results, which are known only after the HTML report is built.
 pub(crate) fn add_failure_causes(
     dir_lock: &RunDirOwner,
+    summary: &RunJson,
     report: &HtmlReport,
 ) -> std::io::Result<()> {
     let path = dir_lock.directory().run_json_path();
-    let text = read_limited(&path, MAX_SUMMARY_BYTES as usize)?;
-    let updated = report.add_causes_to_run_json(&String::from_utf8_lossy(&text));
-    if updated.as_bytes() == text {
-        Ok(())
-    } else {
-        write_atomically(&path, |out| out.write_all(updated.as_bytes()))
-    }
+    let text = report.run_json_text(summary)? + "\n";
+    let is_current = read_limited(&path, MAX_SUMMARY_BYTES as usize)? == text.as_bytes();
+    if is_current { Ok(()) } else { write_atomically(&path, |out| out.write_all(text.as_bytes())) }
 }

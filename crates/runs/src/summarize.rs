@@ -48,7 +48,10 @@ pub fn summarize_results(
 fn with_suite_nodes(results: &RunResults, live_status: &RunStatus) -> RunStatus {
     let (run, mut live_status) = (&results.summary, live_status.clone());
     live_status.targets.resize_with(run.targets.len(), Default::default);
-    for (target, target_status) in run.targets.iter().zip(&mut live_status.targets) {
+    let read = std::cell::LazyCell::new(|| results.read());
+    for (index, (target, target_status)) in
+        run.targets.iter().zip(&mut live_status.targets).enumerate()
+    {
         let has_failed_nodes =
             target.specs.as_ref().is_some_and(|specs| specs.failed_suite_nodes > 0);
         if has_failed_nodes
@@ -56,7 +59,7 @@ fn with_suite_nodes(results: &RunResults, live_status: &RunStatus) -> RunStatus 
                 || Interruption::from_run_json(run, target).may_have_occurred())
         {
             target_status.failures.retain(|failure| failure.attempt.is_some());
-            target_status.failures.extend(failed_suite_nodes(results, target));
+            target_status.failures.extend(failed_suite_nodes(&read.targets[index]));
         }
     }
     live_status

@@ -7,7 +7,8 @@
 //! | [`count`], [`plural`], [`join_with_and`], [`format_byte_size`] | numbers and lists in sentences |
 //! | [`format_error_chain`] | an error in one line |
 //! | [`ShownUrl`] | a URL without its credentials |
-//! | [`Table`] | aligned columns |
+//! | [`Table`], [`Line`] | aligned columns, and styled lines for a terminal |
+//! | [`message`] | shortening the message of a failure |
 //! | [`junit`] | Multibeam's own findings, for CI systems |
 //! | [`ci`] | escaping the workflow commands of CI runners |
 //! | [`github`], [`markdown`] | escaping for annotations and job summaries |
@@ -24,8 +25,10 @@ pub mod csv;
 mod decode;
 pub mod github;
 pub mod junit;
+mod line;
 pub mod markdown;
 mod mask;
+pub mod message;
 pub mod release;
 mod retry_after;
 mod safe;
@@ -39,6 +42,7 @@ mod words;
 
 pub use causes::format_error_chain;
 pub use decode::{decode, decode_lossy};
+pub use line::{Line, Role, Style, paint_table};
 pub use retry_after::parse_retry_after;
 pub use safe::{
     escape_unprintable, escaped, is_unsafe, sanitize_line, sanitize_lines, without_colours,

@@ -24,10 +24,7 @@ pub(super) async fn page(State(website): State<Arc<Website>>, uri: Uri) -> Handl
     let runs = std::collections::BTreeSet::from_iter(runs);
     let text = render_grid(&website, &uri, move |website, grid, gate_report| {
         // Results of other tools have no HTML report on this server.
-        let link = |column: &Column, test: Option<&str>| {
-            let page = website.urls.report(runs.get(&column.run)?);
-            Some(past::report_url_for_test(&page, test))
-        };
+        let link = |column: &Column| Some(website.urls.report(runs.get(&column.run)?));
         with_menu(&gate_report.render_html(grid, &link), &website.urls, None)
     });
     Ok(response::html_response(text.await?))

@@ -1,7 +1,10 @@
 //! The web UI's data source: the runs in a results directory or on a coordinator.
 
+use multibeam_reader::Run;
+use multibeam_reader::own::determine_run_state;
+use multibeam_run_format::summary::RunState;
+use multibeam_runs::past;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use axum::body::Body;
@@ -112,33 +115,19 @@ impl WebDataSource {
         self.find_run(run).await?.retry_on_phase_change(&self.notices, read).await
     }
 
-    /// If the run's process has exited, reads the failure messages from its reports and adds them to `summary`.
-    pub(super) async fn with_failure_messages(
-        &self,
-        run: &str,
-        mut summary: Summary<'static>,
-    ) -> Result<Summary<'static>, Error> {
-        let (RunAccess::Finishing(directory, _) | RunAccess::Idle(directory)) =
-            self.find_run(run).await?
-        else {
-            return Ok(summary);
-        };
-        let Some(run_results) =
-            RunResults::try_in_directory(directory.path()).map(RunResults::with_plugins)
-        else {
-            return Ok(summary);
-        };
-        let report = tokio::task::block_in_place(|| page::read_report(&run_results));
-        let targets = summary.status.to_mut().targets.iter_mut().zip(&run_results.summary.targets);
-        for (index, (target, target_json)) in targets.enumerate() {
-            let details = BTreeMap::from_iter(report.failures(index, target_json));
-            for failure in &mut target.failures {
-                if let Some(details) = details.get(failure.spec.as_str()) {
-                    failure.message.clone_from(&details.message);
-                }
+    /// The results of a run that has ended. They are empty while its process still has them.
+    pub(super) async fn results(&self, run: &str) -> Result<Run, Error> {
+        Ok(match self.find_run(run).await? {
+            RunAccess::Service(client) => {
+                let scratch = private_temp_dir(&cache::directory(&self.notices))?;
+                past::fetch_run(&client, scratch.path()).await?.0
             }
-        }
-        Ok(summary)
+            RunAccess::Finishing(directory, _) | RunAccess::Idle(directory) => {
+                let files = RunResults::try_in_directory(directory.path());
+                tokio::task::block_in_place(|| files.map(|files| files.read()).unwrap_or_default())
+            }
+            RunAccess::Starting(_) | RunAccess::Running(..) => Run::default(),
+        })
     }
 
     /// The log of a run up to now.
@@ -148,14 +137,14 @@ impl WebDataSource {
                 read_log(&client.results, &client.run, log_filter).await
             }
             RunAccess::Starting(directory) => Err(still_starting_error(&directory)),
-            RunAccess::Finishing(directory, _) => {
-                tokio::task::block_in_place(|| log_from_files(&directory, &log_filter))
-            }
-            RunAccess::Idle(directory) => {
+            RunAccess::Idle(directory) if directory.ledger().is_dir() => {
                 let ledger = OfflineLedger::wait_and_open(&directory, &self.notices).await?;
                 let tail = read_log(&ledger.results, &ledger.record.run.0, log_filter).await;
                 ledger.close().await;
                 tail
+            }
+            RunAccess::Finishing(directory, _) | RunAccess::Idle(directory) => {
+                tokio::task::block_in_place(|| log_from_files(&directory, &log_filter))
             }
         }
     }
@@ -195,6 +184,19 @@ impl WebDataSource {
                 update_triage_file(&RunDirOwner::unlocked(temp_dir.path()), &run_results, service)
                     .await?;
                 render_report(temp_dir.path(), true)
+            }
+            // A run that died has only its ledger, or files from before a resume.
+            RunAccess::Idle(directory)
+                if determine_run_state(&directory, None) == RunState::Died =>
+            {
+                let temp_dir = private_temp_dir(&cache::directory(&self.notices))?;
+                let ledger = OfflineLedger::wait_and_open(&directory, &self.notices).await?;
+                let fetched =
+                    fetch_all_result_files(&ledger.results, &ledger.record.run.0, temp_dir.path())
+                        .await;
+                ledger.close().await;
+                fetched?;
+                render_report(temp_dir.path(), false)
             }
             RunAccess::Starting(directory)
             | RunAccess::Finishing(directory, _)

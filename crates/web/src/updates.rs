@@ -1,6 +1,7 @@
 //! Streams live page updates as server-sent events. A `parts` event carries the HTML fragments that changed, `problem`
 //! reports an error, and `stopped` ends the stream.
 
+use multibeam_reader::Run;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -85,16 +86,14 @@ async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<LiveDo
             Ok(runs::document(&runs, now(), &website.urls))
         }
         LivePage::Run(id) => {
-            let mut summary = website.source.summary(id).await?;
+            let (summary, mut results) = (website.source.summary(id).await?, Run::default());
             if summary.status.verdict.is_some() || !summary.state.is_under_way() {
                 let id = id.clone();
-                summary = website
-                    .run_exclusive(|website| async move {
-                        website.source.with_failure_messages(&id, summary).await
-                    })
+                results = website
+                    .run_exclusive(|website| async move { website.source.results(&id).await })
                     .await?;
             }
-            Ok(run::document(&summary, now(), &website.urls))
+            Ok(run::document(&summary, &results, now(), &website.urls))
         }
         LivePage::Log(id, filter) => {
             // A spec that finishes in between is then in the log.
@@ -156,7 +155,7 @@ impl Watcher {
         let summary = self.website.source.summary(run).await?;
         let page = match self.cached_final_page.take() {
             _ if summary.state.is_under_way() && summary.status.verdict.is_none() => {
-                return Ok(run::document(&summary, now(), &self.website.urls));
+                return Ok(run::document(&summary, &Run::default(), now(), &self.website.urls));
             }
             Some((cached, page)) if cached == summary => page,
             _ => document(&self.website, &self.live_page).await?,

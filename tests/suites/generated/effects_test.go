@@ -178,6 +178,17 @@ func act(ctx SpecContext, does string, id int) {
 		}
 	case "fail":
 		Fail(fmt.Sprintf("node %d fails", id))
+	case "say":
+		Fail(value)
+	case "throw":
+		panic(value)
+	case "entry":
+		AddReportEntry("entry", value)
+	case "frame":
+		mark, inner, _ := strings.Cut(value, ":")
+		inFrame(number(mark), func() { act(ctx, inner, id) })
+	case "afterwards":
+		DeferCleanup(func(ctx SpecContext) { act(ctx, value, id) })
 	case "fail-in", "fail-on", "fail-with":
 		given := map[string]string{
 			"fail-in": os.Getenv("MULTIBEAM_TARGET"), "fail-on": os.Getenv("MULTIBEAM_CLUSTER"), "fail-with": *store,
@@ -266,6 +277,14 @@ func act(ctx SpecContext, does string, id int) {
 	default:
 		panic("unknown action " + does)
 	}
+}
+
+// inFrame puts a number into the stack of a call, because a stack shows the arguments that are still in use.
+//
+//go:noinline
+func inFrame(mark int, call func()) int {
+	call()
+	return mark
 }
 
 // gather waits until some clusters have arrived. If they come one after the other, it gives up and records a fault.

@@ -52,12 +52,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         view.update(&status, Some(event))?;
     }
     view.finish(&status)?;
-    print!("{}", summary(&status, Some("results"), style));
+    print!("{}", summary(&status, style));
     Ok(())
 }
 
 /// The summary of a run that has no result files.
-fn summary(status: &RunStatus, results: Option<&str>, style: Style) -> String {
+fn summary(status: &RunStatus, style: Style) -> String {
     let summary = Summary::from_live_status(Cow::Borrowed(status));
-    render_summary(&summary, &Default::default(), &Default::default(), results, style)
+    render_summary(&summary, &Default::default(), None, style)
 }

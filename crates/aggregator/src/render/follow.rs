@@ -1,6 +1,8 @@
 //! Renders a run's live log: a block of lines for each spec, as soon as its report is final. Reports that could still
 //! be discarded are not shown.
 
+use multibeam_ginkgo::report::attempts::AttemptFailure;
+use multibeam_model::ending::{InterruptCause, SpecEnding};
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::catalog::Catalog;
@@ -115,7 +117,22 @@ impl LogFollower {
                     let shows_cluster = is_multi_cluster && report.state.is_failure();
                     let failed_on = record.cluster_of(attempt).filter(|_| shows_cluster);
                     unsent.insert(report.payload, (*target, failed_on));
+                    // The spec may also have failed on another cluster.
+                    for (other, failure) in group.failures_of(ended.spec).filter(|_| shows_cluster)
+                    {
+                        if failure.ending() != SpecEnding::Interrupted(InterruptCause::Other) {
+                            unsent.insert(failure.payload, (*target, record.cluster_of(other)));
+                        }
+                    }
                 }
+            }
+            for (id, session) in
+                record.sessions.iter().filter(|(_, session)| session.target == *target)
+            {
+                let failed =
+                    record.counted_suite_nodes(*id).filter(|(.., node)| node.state.is_failure());
+                let failed_on = is_multi_cluster.then_some(session.cluster);
+                unsent.extend(failed.map(|(.., node)| (node.payload, (*target, failed_on))));
             }
         }
         unsent.retain(|reference, _| !self.sent.contains(reference));
@@ -143,18 +160,14 @@ impl LogFollower {
         let bytes = read_payload(&self.ledger, reference)?;
         let report = SpecReport::parse(&bytes)
             .map_err(|source| PayloadError::Report { index: reference.index, source })?;
-        let version = self.catalogs.get(&target).map(|catalog| catalog.ginkgo.exact_or_oldest());
-        let texts = report.container_hierarchy_texts.iter().map(String::as_str);
-        let text = match version {
-            Some(version) => multibeam_ginkgo::spec::full_text(
-                &report.container_hierarchy_texts,
-                &report.leaf_node_text,
-                version,
-            ),
-            None => texts.chain([report.leaf_node_text.as_str()]).collect::<Vec<_>>().join(" "),
+        let summary = SpecSummary::parse(&bytes)
+            .map_err(|source| PayloadError::Report { index: reference.index, source })?;
+        let text = match self.catalogs.get(&target).filter(|_| summary.is_spec()) {
+            Some(catalog) => summary.full_text(catalog.ginkgo.exact_or_oldest()),
+            None => summary.name(),
         };
         if let Some(matching) = self.matching_specs.get(&target)
-            && !SpecSummary::parse(&bytes).is_ok_and(|spec| matching.contains(&spec.id()))
+            && !matching.contains(&summary.id())
         {
             return Ok(Vec::new());
         }
@@ -163,15 +176,24 @@ impl LogFollower {
     }
 }
 
-/// Formats the log lines of one spec.
+/// Formats the log lines of one spec: all failures and report entries of each attempt, and then its output.
 pub fn spec_log_lines(target_name: &str, text: &str, report: &SpecReport) -> Vec<String> {
     let seconds = report.run_time as f64 / 1e9;
     let mut lines = vec![format!("[{target_name}] {} {text} [{seconds:.3} seconds]", report.state)];
     let mut indent = |text: &str| {
         lines.extend(text.lines().map(|line| format!("  {line}")));
     };
-    if !report.failure.message.is_empty() {
-        indent(&report.failure.message);
+    let attempts = report.attempts();
+    let is_numbered =
+        attempts.len() > 1 && attempts.iter().any(|attempt| attempt.state.is_failure());
+    for (attempt, number) in attempts.iter().zip(1..) {
+        if is_numbered {
+            indent(&format!("attempt {number}: {}", attempt.state));
+        }
+        for failure in attempt.failures.iter().copied().map(AttemptFailure::from) {
+            indent(&if attempt.state.is_failure() { failure.to_string() } else { failure.message });
+        }
+        attempt.entries.iter().for_each(|entry| indent(&format!("report entry {entry}")));
     }
     indent(&report.captured_ginkgo_writer_output);
     indent(&report.captured_std_out_err);

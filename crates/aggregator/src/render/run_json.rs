@@ -204,6 +204,7 @@ fn summarize_target(
         failures: failures.unwrap_or_default(),
         sessions: sessions
             .map(|(id, session)| SessionJson {
+                job: None,
                 session: id.0,
                 cluster: cluster_name(run_spec, session.cluster),
                 lost: session.closed,
@@ -319,7 +320,7 @@ fn failure_text(ledger: &LedgerHandle, report: &ReportRecord) -> Result<String, 
     let text = match read_report(ledger, report.payload) {
         // No result file has this report, so it must not cost the run its summary.
         Err(PayloadError::Report { .. }) => String::new(),
-        report => report?.failure.message_with_panic(),
+        report => report?.full_message(),
     };
     let kept = truncate_to_bytes(&text, MAX_EXCUSED_FAILURE_BYTES);
     Ok(if kept.len() < text.len() { format!("{kept}…") } else { text })

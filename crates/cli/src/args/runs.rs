@@ -55,6 +55,9 @@ pub struct ResultsArgs {
     /// Print run.json instead of the summary.
     #[arg(long)]
     pub json: bool,
+    /// Print the summary as Markdown, to paste into a ticket.
+    #[arg(long, conflicts_with = "json")]
+    pub markdown: bool,
     /// Write the files to this directory instead of the run's own.
     #[arg(short = 'o', long, visible_alias = "output", value_name = "DIR")]
     pub to: Option<PathBuf>,

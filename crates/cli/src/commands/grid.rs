@@ -51,7 +51,7 @@ pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError>
     let gate_report = if args.strict { gate_report.into_strict() } else { gate_report };
     if let Some(path) = &args.html {
         let report_links = past::ReportLinks::of(&results, args.location.results_dir(), path);
-        let link = |column: &Column, test: Option<&str>| report_links.link(column, test);
+        let link = |column: &Column| report_links.link(column);
         write_file(path, gate_report.render_html(&grid, &link).as_bytes())?;
     }
     if let Some(path) = &args.junit {

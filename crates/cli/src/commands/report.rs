@@ -1,9 +1,10 @@
 //! `multibeam report`: generates HTML reports, or output for GitHub Actions.
 
+use multibeam_live_view::commands::Commands;
 use std::io::Write as _;
 use std::path::Path;
 
-use multibeam_live_view::job::{job_annotations, job_summary_markdown};
+use multibeam_live_view::job::{job_annotations, summary_markdown};
 use multibeam_runs::page::read_report;
 use multibeam_runs::paste::RunAt;
 use multibeam_runs::status::job_summary;
@@ -13,7 +14,6 @@ use multibeam_support::location::Location;
 use crate::args::ReportArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
-use crate::running::final_summary::failure_details;
 use crate::terminal::{print_line, print_verbatim};
 use crate::view::job_summary::append_job_summary;
 
@@ -44,14 +44,12 @@ pub(super) async fn run(args: ReportArgs) -> Result<Exit, CliError> {
 /// Writes the job summary and the annotations for GitHub Actions.
 async fn report_to_github(results: &Path, run: Option<&str>) -> Result<(), CliError> {
     let (run_results, summary) = job_summary(results, run, &stderr_notices()).await?;
-    let (run, directory) = (&run_results.summary, &run_results.directory);
-    let details = failure_details(
-        &summary,
-        run,
-        directory,
-        &read_report(&run_results),
-        RunAt::Here(directory),
+    let (report, commands) = (
+        read_report(&run_results),
+        Commands { files: &run_results, location: RunAt::Here(results) },
     );
-    append_job_summary(&job_summary_markdown(run, &summary, &details))?;
-    Ok(print_verbatim(|out| out.write_all(job_annotations(run, &summary, &details).as_bytes()))?)
+    append_job_summary(&summary_markdown(&summary, &report, commands))?;
+    Ok(print_verbatim(|out| {
+        out.write_all(job_annotations(&run_results.summary, &summary, &report).as_bytes())
+    })?)
 }

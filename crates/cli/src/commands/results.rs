@@ -1,5 +1,7 @@
 //! `multibeam results`: writes a run's result files.
 
+use multibeam_live_view::commands::Commands;
+use multibeam_live_view::job::summary_markdown;
 use multibeam_model::Timestamp;
 use multibeam_model::status::RunStatus;
 use multibeam_run_format::summary::RunState;
@@ -23,13 +25,10 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
         writer.write_results(args.run.as_deref(), args.to.as_deref()).await?;
     let run_at = RunAt::from_location(&location);
     if args.json {
-        let json =
-            serde_json::to_string_pretty(&results.summary).or_exit_status(Exit::ENVIRONMENT)?;
+        let json = report.run_json_text(&results.summary).or_exit_status(Exit::ENVIRONMENT)?;
         print_text(&match read_conclusion(&results) {
-            Ok(conclusion) => {
-                final_summary::summary_json(report.add_causes_to_run_json(&json), &conclusion)?
-            }
-            Err(_) => report.add_causes_to_run_json(&json) + "\n",
+            Ok(conclusion) => final_summary::summary_json(json, &conclusion)?,
+            Err(_) => json + "\n",
         })?;
     } else {
         let (results, display) =
@@ -38,7 +37,15 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
         let status = RunStatus { updated, ..RunStatus::default() };
         let summary = summarize_results(&results, state, &status).map_err(warn);
         let summary = summary.unwrap_or_else(|()| summarize_best_effort(&results, state, &status));
-        final_summary::print_summary(&summary, &results, &report, run_at, display)?;
+        if args.markdown {
+            print_text(&summary_markdown(
+                &summary,
+                &report,
+                Commands { files: &results, location: run_at },
+            ))?;
+        } else {
+            final_summary::print_summary(&summary, &results, &report, run_at, display)?;
+        }
     }
     Ok(Exit::SUCCESS)
 }

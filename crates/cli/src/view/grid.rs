@@ -7,15 +7,13 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use multibeam_compare::show::gaps;
 use multibeam_grid::show::words;
 use multibeam_grid::{
-    CellOutcome, Change, GateReport, Grid, NewFailureGroup, Series, Status, TargetDigest,
-    TestClassification, TestDigest, Verdict,
+    CellOutcome, Change, GateReport, Grid, Series, Status, TargetDigest, TestClassification,
+    TestDigest, Verdict,
 };
 use multibeam_model::Timestamp;
 
-use super::styled_spans::styled_line;
 use crate::terminal::{
     Line, Role, Style, count, elapsed_between, pad, sanitize_line, short_duration,
     shorten_keeping_distinct, width,
@@ -26,9 +24,6 @@ const MAX_TESTS: usize = 12;
 
 /// How many results of a test are shown.
 const MAX_RUNS: usize = 20;
-
-/// How many lines of a message are shown.
-const MESSAGE_LINES: usize = 3;
 
 /// The width of a test's status label.
 const LABEL_WIDTH: usize = 11;
@@ -56,6 +51,9 @@ pub(crate) fn write(
         if let Some(inconclusive_reason) = &target_changes.unclear {
             lines.push(Line::styled(Role::Warn, &format!("  {inconclusive_reason}")));
         }
+        lines.extend(target_changes.rerun.iter().map(|rerun| {
+            Line::styled(Role::Accent, &format!("  {}", words::describe_rerun(rerun)))
+        }));
         let stopped_count = gate_report.lost_spec_count(&series.name);
         if stopped_count > 0 {
             lines.push(Line::styled(
@@ -70,35 +68,21 @@ pub(crate) fn write(
             gate_report.gaps.stopped_specs_in(&series.name).into_iter().map(|(_, name)| name);
         push_test_lines(series, target_changes, &stopped.collect(), columns, &mut lines);
     }
-    // The lines about gaps are never truncated, because their explanation is at the end of the line.
-    let gaps = Vec::from_iter(gaps::terminal_lines(&gate_report.gaps).iter().map(styled_line));
-    let untruncated = lines.len()..lines.len() + gaps.len();
-    lines.extend(gaps);
-    for cause in &digest.causes {
-        lines.push(Line::new());
-        push_cause(cause, columns, &mut lines);
-    }
+    // The findings and the verdict are never truncated, because their explanation is at the end of a line.
+    let mut lines = Vec::from_iter(lines.into_iter().map(|line| line.fit(columns)));
+    lines.extend(gate_report.findings().terminal());
     lines.push(Line::new());
     let verdict_role = match digest.verdict {
         Verdict::Passed => Role::Good,
         Verdict::Failed => Role::Bad,
         Verdict::Unknown => Role::Warn,
     };
-    let verdict_start = lines.len();
+
     lines.extend(
         gate_report.blockers.iter().map(|blocker| Line::styled(Role::Plain, &blocker.to_string())),
     );
     lines.push(Line::styled(verdict_role, &gate_report.verdict_sentence()));
-    for (index, line) in lines.iter().enumerate() {
-        // The verdict is never truncated.
-        let line = if index < verdict_start && !untruncated.contains(&index) {
-            line.clone().fit(columns)
-        } else {
-            line.clone()
-        };
-        writeln!(out, "{}", line.paint(style))?;
-    }
-    Ok(())
+    lines.iter().try_for_each(|line| writeln!(out, "{}", line.paint(style)))
 }
 
 /// Adds a change to the target's setup as one line, or as three if the new value would be cut off.
@@ -150,9 +134,9 @@ fn push_test_lines(
     let shown = &target_changes.tests[..target_changes.tests.len().min(MAX_TESTS)];
     let run_count = series.runs.len().min(MAX_RUNS);
     let name_width = columns.saturating_sub(2 + run_count + 2 + LABEL_WIDTH + 1);
-    let names: Vec<String> = shown.iter().map(|test| sanitize_line(&test.test)).collect();
+    let names: Vec<String> = shown.iter().map(|test| sanitize_line(&test.title())).collect();
     for (test, name) in shown.iter().zip(shorten_keeping_distinct(&names, name_width)) {
-        let Some(row) = series.tests.iter().find(|row| row.name == test.test) else { continue };
+        let Some((_, row)) = series.row(test.id()) else { continue };
         let mut line = Line::styled(Role::Plain, "  ");
         for sign in row.outcomes().take(run_count) {
             let (role, sign) = match sign {
@@ -174,6 +158,12 @@ fn push_test_lines(
         line.push(role, &format!("  {}", pad(&label, LABEL_WIDTH)));
         line.push(Role::Plain, &format!(" {name}"));
         lines.push(line);
+        // The causes of the other failures are among the findings.
+        let is_listed = row.outcomes().next() == Some(CellOutcome::Failed) && row.known.is_none();
+        let cause = test.cause.as_ref().filter(|_| !is_listed);
+        lines.extend(
+            cause.map(|cause| Line::styled(Role::Dim, &format!("    cause: {}", cause.title))),
+        );
     }
     if target_changes.tests.len() > shown.len() {
         let more = count(target_changes.tests.len() - shown.len(), "more test");
@@ -194,43 +184,13 @@ fn status_label(test: &TestDigest) -> (Role, String) {
     }
 }
 
-/// Adds a group of tests with a common failure: a heading with the likely explanation, the evidence for it, the test
-/// names, and the start of the failure message.
-fn push_cause(cause: &NewFailureGroup, columns: usize, lines: &mut Vec<Line>) {
-    let tests = count(cause.tests.len(), "test");
-    let frequency = if cause.steady { "consistently" } else { "for the first time" };
-    let verb = if cause.tests.len() == 1 { "fails" } else { "fail" };
-    let mut line = Line::styled(Role::Bold, &format!("{tests} {verb} {frequency}"));
-    if let Some(explanation) = &cause.explanation {
-        line.push(Role::Bold, ": ");
-        line.push(Role::Accent, explanation);
-    }
-    lines.push(line);
-    if let Some(support) = &cause.support {
-        lines.push(Line::styled(Role::Plain, &format!("  {support}")));
-    }
-    let shown = &cause.tests[..cause.tests.len().min(MAX_TESTS)];
-    let names: Vec<String> = shown.iter().map(|test| sanitize_line(test)).collect();
-    for name in shorten_keeping_distinct(&names, columns.saturating_sub(4)) {
-        lines.push(Line::styled(Role::Bad, "  ✗ ").with(Role::Plain, &name));
-    }
-    if cause.tests.len() > shown.len() {
-        let more = count(cause.tests.len() - shown.len(), "more test");
-        lines.push(Line::styled(Role::Dim, &format!("  … and {more}")));
-    }
-    let message = cause.message.lines().filter(|line| !line.trim().is_empty());
-    for text in message.take(MESSAGE_LINES) {
-        lines.push(Line::styled(Role::Dim, &format!("  | {}", text.trim_end())));
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 
-    use multibeam_grid::{Column, GridQuery, KnownFailureNotes, Results, TrendThresholds};
-    use multibeam_model::SpecState;
-    use multibeam_reader::outcomes::{Outcome, Target};
+    use multibeam_grid::{GridQuery, KnownFailureNotes, Results, TrendThresholds};
+    use multibeam_model::{SpecState, Timestamp};
+    use multibeam_reader::{Outcome, ReportedRunStatus, Run, TargetRun, Test, TestRole};
 
     use super::*;
 
@@ -240,24 +200,26 @@ mod tests {
     fn results() -> Results {
         let mut results = Results::default();
         for (night, target) in (1..=5).flat_map(|night| [(night, "iptables"), (night, "ipvs")]) {
-            let mut outcomes = Target::default();
-            let message = "late\u{1b}[2J\n\nno pod".to_owned();
-            let failed = Outcome::Failed { state: SpecState::Failed, message };
-            let fails = target == "ipvs" && night > 2;
-            let services_outcome = if fails { failed.clone() } else { Outcome::Passed };
-            let long_text = "should serve ".repeat(9);
-            outcomes
-                .add(format!("[sig-network] Services {long_text} [Conformance]"), services_outcome);
-            outcomes.add("flaky".to_owned(), if night == 4 { failed } else { Outcome::Passed });
-            outcomes.add("steady".to_owned(), Outcome::Passed);
-            let column = Column {
-                run: format!("night-{night}"),
-                target: target.to_owned(),
-                labels: BTreeMap::from([("mode".to_owned(), target.to_owned())]),
-                started: night * DAY,
-                ..Column::default()
+            let test = |name: String, fails: bool| {
+                let outcome =
+                    if fails { Outcome::failure(SpecState::Failed) } else { Outcome::Passed };
+                Test::new(name, TestRole::Test, outcome)
+                    .with_failure("late\u{1b}[2J\n\nno pod", None)
             };
-            results.add(column, &outcomes);
+            let long_name =
+                format!("[sig-network] Services {} [Conformance]", "should serve ".repeat(9));
+            let (mut run, mut tested) = (Run::default(), TargetRun::default());
+            tested.tests = vec![
+                test(long_name, target == "ipvs" && night > 2),
+                test("flaky".to_owned(), night == 4),
+                test("steady".to_owned(), false),
+            ];
+            tested.labels = BTreeMap::from([("mode".to_owned(), target.to_owned())]);
+            (tested.name, tested.end) =
+                (target.to_owned(), tested.status_with(ReportedRunStatus::Nothing));
+            (run.name, run.started, run.targets) =
+                (format!("night-{night}"), Some(Timestamp(night * DAY)), vec![tested]);
+            results.add_run(run, "");
         }
         results
     }
@@ -279,11 +241,13 @@ ipvs      failing  2 of 5     night-2, 3d12h ago
   ✗✗✗✓✓  fails 3×    [sig-network] Services…ld serve should serve  [Conformance]
   ✓✗✓✓✓  1 of 5      flaky
 
-1 test fails consistently: mode=ipvs
-  fails in the only target with mode=ipvs, but not in the other one
-  ✗ [sig-network] Services should…serve should serve should serve  [Conformance]
-  | late\\u{1b}[2J
-  | no pod
+what is new
+  1 test fails consistently: mode=ipvs
+    fails in the only target with mode=ipvs, but not in the other one
+    fails in: ipvs
+    - [sig-network] Services should serve should serve should serve should serve should serve should serve should serve should serve should serve  [Conformance]
+    | late\\u{1b}[2J
+    | no pod
 
 ipvs: 1 test fails consistently (hint: fix the tests, or list them as known failures unless they crash or hang)
 1 test has started failing consistently

@@ -128,10 +128,10 @@ fn the_summary_compares_estimated_and_actual_time() {
         .prepared(0, 4, 0, 700)
         .push_event(EventKind::TargetPlanned { target: TargetId(0), planned });
     script.session(1, 0, 0, 2).pass(1, 4);
-    assert!(!summary(&script.status(), None, Style::PLAIN).contains("estimated"));
+    assert!(!summary(&script.status(), Style::PLAIN).contains("estimated"));
     let (target, verdict) = (TargetId(0), Verdict::Passed);
     script.at(756.0).push_event(EventKind::TargetEnded { target, verdict, cause: None });
-    let text = summary(&script.status(), None, Style::PLAIN);
+    let text = summary(&script.status(), Style::PLAIN);
     assert!(text.contains("\nestimated 12m05s, took 12m31s\n"), "{text}");
 }
 
@@ -205,7 +205,7 @@ fn json_of_a_run_in_progress_starts_with_its_status() {
 }
 
 #[test]
-fn the_summary_groups_failures_by_spec() {
+fn the_summary_groups_failures_by_message() {
     let mut script = ScriptedRun::new(&[("v1.36", &["a"]), ("v1.35", &["b"]), ("v1.34", &["c"])]);
     for target in 0..3 {
         script.at(1.0).prepared(target, 4, 0, 60).session(target + 1, target, target, 2);
@@ -227,7 +227,7 @@ fn the_summary_groups_failures_by_spec() {
         .push_event(EventKind::Warning { message: "clock skew".to_owned() })
         .push_event(EventKind::RunEnded { verdict });
     assert_eq!(
-        summary(&script.status(), Some("results/20260101-000000-ab12"), Style::PLAIN),
+        summary(&script.status(), Style::PLAIN),
         "\
 target  verdict                   passed  failed  skipped  not run    time
 v1.36   failed                         2       2        0        0   1m00s
@@ -236,21 +236,25 @@ v1.34   incomplete (environment)       1       1        1        1   1m04s
 
 not everything ran in v1.34: no usable cluster: c was not there
 
-2 specs failed
+2 specs failed (4 in all targets together)
   failed [sig-x] everywhere
-    fails in all 3 targets
-    a
-    b
-    c
-    d
+    fails in 2 of 3 targets: v1.35, v1.34
+    | other
+
+  failed [sig-x] everywhere
+    fails in v1.36
+    | a
+    | b
+    | c
+    | d
+
   timedout [sig-x] once
     fails in v1.36
-    slow\\u{7}
+    | slow\\u{7}
 
 warning: clock skew
 
 run 20260101-000000-ab12: incomplete (environment), 3 targets in 1m05s
-results in results/20260101-000000-ab12
 "
     );
 }
@@ -262,7 +266,7 @@ fn the_summary_names_the_targets_in_which_a_spec_fails() {
         script.prepared(target, 1, 0, 60).session(target + 1, target, target, 2);
     }
     script.done(1, "s", SpecState::Failed, "").done(3, "s", SpecState::Failed, "");
-    let text = summary(&script.status(), None, Style::PLAIN);
+    let text = summary(&script.status(), Style::PLAIN);
     assert!(text.contains("    fails in 2 of 3 targets: x, z\n"), "{text}");
     assert!(text.contains("x       running"), "{text}");
     assert!(text.ends_with("running, 3 targets in 0s\n"), "{text}");
@@ -455,7 +459,6 @@ fn live(status: &RunStatus) -> multibeam_run_format::summary::Summary<'_> {
 }
 
 /// The summary of a run that has no result files.
-fn summary(status: &RunStatus, results: Option<&str>, style: Style) -> String {
-    let (details, report) = Default::default();
-    multibeam_live_view::summary::render_summary(&live(status), &details, &report, results, style)
+fn summary(status: &RunStatus, style: Style) -> String {
+    multibeam_live_view::summary::render_summary(&live(status), &Default::default(), None, style)
 }

@@ -61,7 +61,7 @@ fn a_gate_fails_for_new_consistent_failures_in_every_output_format() {
     assert_eq!(run(home.path(), &["--html", "grid.html"]).0, 0);
     let page = read("grid.html");
     assert_eq!(page.matches("href=\"results/").count(), 4, "three targets, and one failure");
-    let link = "href=\"results/20260104-000000-aaaa/index.html?find=serves#failures\"";
+    let link = "href=\"results/20260104-000000-aaaa/index.html#spec-";
     assert!(page.contains(link), "{page}");
     let (code, text, _) = run(home.path(), &["--gate", "--json"]);
     let gate: Value = serde_json::from_str(&text).unwrap();

@@ -73,7 +73,7 @@ fn the_newest_run_is_compared_and_control_characters_are_escaped() {
     }
     assert!(!text.contains('\u{1b}'));
     let (_, coloured, _) = run(home.path(), &["--color", "always", "compare"]);
-    assert!(coloured.contains("\u{1b}[36mkube-proxy=ipvs\u{1b}[0m"), "{coloured}");
+    assert!(coloured.contains("\u{1b}[1mkube-proxy=ipvs\u{1b}[0m"), "{coloured}");
 }
 
 #[test]

@@ -3,106 +3,164 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_text::{truncate_to_bytes, without_colours};
+use multibeam_reader::groups::{self, Failure, GroupKey};
+use multibeam_reader::message::mask_variable_parts;
+use multibeam_text::message::{headline, without_middle};
+use multibeam_text::without_colours;
 
-use super::table::{OutcomeTable, Test};
-use super::{FailingSpec, FailureGroup, TargetHistory, UnstableSpec};
+use super::table::{OutcomeTable, Row};
+use super::{FailingSpec, FailureGroup, UnstableSpec};
 use crate::bits::TargetSet;
 use crate::explain::{Explainer, Explanation};
 use crate::history::FailureTrend;
-use crate::message::mask_variable_parts;
 
-/// Longer messages are truncated. The test reports have the full text.
+/// Longer messages lose their middle. The test reports have the full text.
 const MAX_MESSAGE_BYTES: usize = 4 << 10;
 
-/// The failing targets, the passing targets, and the normalized message that a group's specs share.
-type GroupKey = (TargetSet, TargetSet, String);
+/// Tests, each with those of its failures that belong to one group.
+type Members<'t, 'a> = Vec<(&'t Row<'a>, Vec<Failure<'a>>)>;
 
-/// Returns the groups of failing specs, the number of specs that fail in only some targets, and the number that fail in
-/// all. Groups are sorted by how well target labels explain the failures: fully, partly, not at all, and last the specs
-/// that fail everywhere.
+/// The groups of failing specs. Known causes come first. The others are sorted by how well target labels explain the
+/// failures: fully, partly, not at all, and last the specs that fail everywhere.
 pub(super) fn group_failing_specs(
     table: &OutcomeTable<'_>,
     labels: &[BTreeMap<String, String>],
     label_keys: &[String],
-) -> (Vec<FailureGroup>, usize, usize) {
-    let mut by_key: BTreeMap<GroupKey, (String, Vec<FailingSpec>)> = BTreeMap::new();
-    let (mut differing, mut everywhere) = (0, 0);
-    for test in table.tests.iter().filter(|test| !test.failing.is_empty()) {
-        let (failing, passing) = (test.failing.clone(), test.passing.clone());
-        *(if passing.is_empty() { &mut everywhere } else { &mut differing }) += 1;
-        let (normalized, message, failed_spec) = failing_spec(table, test);
-        let group =
-            by_key.entry((failing, passing, normalized)).or_insert_with(|| (message, Vec::new()));
-        group.1.push(failed_spec);
+) -> Vec<FailureGroup> {
+    let mut by_key: BTreeMap<_, Members<'_, '_>> = BTreeMap::new();
+    for row in table.tests.iter().filter(|row| !row.failing.is_empty()) {
+        let mut by_message: BTreeMap<GroupKey<'_>, Vec<Failure<'_>>> = BTreeMap::new();
+        row.failures()
+            .for_each(|failure| by_message.entry(failure.key()).or_default().push(failure));
+        for (key, failures) in by_message.extract_if(.., |key, _| matches!(key, GroupKey::Cause(_)))
+        {
+            by_key.entry((key, None)).or_default().push((row, failures));
+        }
+        // The other failures of a spec stay together, so that labels can explain all of them.
+        let most_frequent = by_message.iter().min_by_key(|(_, failures)| Reverse(failures.len()));
+        if let Some(key) = most_frequent.map(|(key, _)| key.clone()) {
+            let failures = Vec::from_iter(by_message.into_values().flatten());
+            let pattern = (targets_of(table, &failures), row.passing.clone());
+            by_key.entry((key, Some(pattern))).or_default().push((row, failures));
+        }
     }
     let mut explainer = Explainer::new(labels.iter().collect(), label_keys);
-    let groups = by_key.into_iter().map(|((failing, passing, _), (message, specs))| {
-        let with_result = failing.union(&passing);
-        let without_result =
-            TargetSet::from_fn(table.target_count(), |index| !with_result.contains(index));
-        let explanation = explainer.explain(&failing, &passing);
-        FailureGroup {
-            explanation: explanation.map(|index| table.target_ids[index].clone()),
-            failing: table.ids_of_targets(&failing),
-            passing: table.ids_of_targets(&passing),
-            undecided: table.ids_of_targets(&without_result),
-            message,
-            specs,
-        }
-    });
-    let mut groups: Vec<FailureGroup> = groups.collect();
+    let groups =
+        by_key.into_iter().map(|((key, _), members)| group(table, &key, &members, &mut explainer));
+    let mut groups = Vec::from_iter(groups);
     groups.sort_by_cached_key(|group| {
         let rank = match group.explanation {
-            Explanation::Separated { .. } => 0,
-            Explanation::Partly { .. } => 1,
-            Explanation::Nothing => 2,
-            Explanation::Everywhere => 3,
+            _ if group.cause.is_some() => 0,
+            Explanation::Separated { .. } => 1,
+            Explanation::Partly { .. } => 2,
+            Explanation::Nothing => 3,
+            Explanation::Everywhere => 4,
         };
         let first = group.specs.first().map(|spec| spec.spec.clone());
         (rank, Reverse(group.specs.len()), Reverse(group.failing.len()), first)
     });
-    (groups, differing, everywhere)
+    groups
 }
 
-/// Returns the most frequent failure message in normalized and in original form, and the spec's entry.
-fn failing_spec(table: &OutcomeTable<'_>, test: &Test<'_>) -> (String, String, FailingSpec) {
-    let mut message_counts: BTreeMap<String, (usize, &str)> = BTreeMap::new();
-    let mut states = BTreeSet::new();
-    for (state, message) in test.failures() {
-        states.insert(state.to_string());
-        message_counts.entry(mask_variable_parts(message)).or_insert((0, message)).0 += 1;
-    }
-    let messages = message_counts.len();
-    let most_frequent =
-        message_counts.into_iter().max_by_key(|(text, (count, _))| (*count, Reverse(text.clone())));
-    let (normalized, (_, original)) = most_frequent.unwrap_or_default();
-    let history =
-        if table.earlier_runs.is_empty() { Vec::new() } else { table.history(test, &test.failing) };
-    let spec = FailingSpec {
-        spec: test.name.to_owned(),
-        other_names: test.other_names.iter().map(|name| (*name).to_owned()).collect(),
-        states: states.into_iter().collect(),
-        messages,
-        history,
+fn targets_of(table: &OutcomeTable<'_>, failures: &[Failure<'_>]) -> TargetSet {
+    let mut targets = TargetSet::empty(table.target_count());
+    failures.iter().for_each(|failure| targets.insert(failure.target));
+    targets
+}
+
+fn group(
+    table: &OutcomeTable<'_>,
+    key: &GroupKey<'_>,
+    members: &Members<'_, '_>,
+    explainer: &mut Explainer<'_>,
+) -> FailureGroup {
+    let mut failures = Vec::from_iter(members.iter().flat_map(|(_, failures)| failures).copied());
+    let failing = targets_of(table, &failures);
+    let in_any = |is_in: &dyn Fn(&Row<'_>, usize) -> bool| {
+        TargetSet::from_fn(table.target_count(), |index| {
+            members.iter().any(|(row, _)| is_in(row, index))
+        })
     };
-    (normalized, display_message(original), spec)
+    let passing = in_any(&|row, index| row.passing.contains(index)).difference(&failing);
+    let decided = in_any(&|row, index| row.passing.contains(index) || row.failing.contains(index));
+    failures.retain(|failure| failure.key() == *key);
+    let groups::FailureGroup { cause, likeness, failures, .. } =
+        groups::FailureGroup::new(failures);
+    let message = failures[0].attempt.message();
+    let masked = mask_variable_parts(&message);
+    FailureGroup {
+        cause,
+        explanation: explainer
+            .explain(&failing, &passing)
+            .map(|index| table.target_ids[index].clone()),
+        failing: table.ids_of_targets(&failing),
+        passing: table.ids_of_targets(&passing),
+        undecided: table.ids_of_targets(&TargetSet::from_fn(table.target_count(), |index| {
+            !decided.contains(index)
+        })),
+        message: without_colours(&without_middle(message.trim_end(), MAX_MESSAGE_BYTES))
+            .into_owned(),
+        likeness,
+        specs: members
+            .iter()
+            .map(|(row, failures)| failing_spec(table, row, failures, &masked))
+            .collect(),
+    }
 }
 
-fn display_message(message: &str) -> String {
-    let start = truncate_to_bytes(message, MAX_MESSAGE_BYTES);
-    let ellipsis = if start.len() < message.len() { "…" } else { "" };
-    format!("{}{ellipsis}", without_colours(start).trim_end())
+/// The entry of a spec in a group whose masked message is `common`.
+fn failing_spec(
+    table: &OutcomeTable<'_>,
+    row: &Row<'_>,
+    failures: &[Failure<'_>],
+    common: &str,
+) -> FailingSpec {
+    let (mut states, mut messages, mut other_messages) =
+        (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
+    for Failure { target, attempt, .. } in failures {
+        let message = attempt.message();
+        let masked = mask_variable_parts(&message);
+        if masked != common {
+            other_messages.insert(table.target_ids[*target].clone(), headline(&message));
+        }
+        messages.insert(masked);
+        states.insert(attempt.outcome.label().to_owned());
+    }
+    let has_history = !table.earlier_runs.is_empty();
+    FailingSpec {
+        spec: row.name.to_owned(),
+        occurrence: row.occurrence,
+        other_names: row.other_names.iter().map(|name| (*name).to_owned()).collect(),
+        states: states.into_iter().collect(),
+        messages: messages.len(),
+        other_messages,
+        history: if has_history {
+            table.history(row, &targets_of(table, failures))
+        } else {
+            Vec::new()
+        },
+    }
 }
 
 /// Specs that pass now, but failed in an earlier run or needed retries.
 pub(super) fn unstable_specs(table: &OutcomeTable<'_>) -> Vec<UnstableSpec> {
-    let as_unstable_spec = |test: &Test<'_>| {
-        let history = table.history(test, &test.passing).into_iter();
-        let is_informative =
-            |history: &TargetHistory| !matches!(history.steadiness, FailureTrend::Unknown);
-        let history: Vec<TargetHistory> = history.filter(is_informative).collect();
-        (!history.is_empty()).then(|| UnstableSpec { spec: test.name.to_owned(), history })
+    let as_unstable_spec = |row: &Row<'_>| {
+        let mut history = table.history(row, &row.passing);
+        history.retain(|history| !matches!(history.steadiness, FailureTrend::Unknown));
+        let attempts = row.passing.members().into_iter().filter_map(|index| {
+            let attempt = row.tests[index]?.failed_attempt()?;
+            let cause = attempt.cause.as_ref().map(|cause| format!(" (cause: {})", cause.title));
+            Some((
+                table.target_ids[index].clone(),
+                headline(&attempt.message()) + &cause.unwrap_or_default(),
+            ))
+        });
+        (!history.is_empty()).then(|| UnstableSpec {
+            spec: row.name.to_owned(),
+            occurrence: row.occurrence,
+            messages: attempts.collect(),
+            history,
+        })
     };
     table.tests.iter().filter_map(as_unstable_spec).collect()
 }

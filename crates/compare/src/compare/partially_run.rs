@@ -1,6 +1,7 @@
 //! Finds specs with a result in only some of the compared targets (configurations under test). Suite versions have
 //! different specs, and some specs skip themselves.
 
+use multibeam_reader::test::title;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ pub(super) fn partially_run_specs(table: &OutcomeTable<'_>) -> Vec<PartiallyRunS
     for test in &table.tests {
         let ran = test.failing.union(&test.passing);
         tested = tested.union(&ran);
-        by_targets.entry(ran).or_default().push(test.name.to_owned());
+        by_targets.entry(ran).or_default().push(title(test.name, test.occurrence));
     }
     // Targets without any result were not tested, and are ignored.
     let groups = by_targets.into_iter().filter(|(ran, _)| *ran != tested);

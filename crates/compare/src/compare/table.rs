@@ -1,8 +1,9 @@
 //! The table behind a comparison of test results: each test with its outcome in each target (configuration under test).
 
+use multibeam_reader::groups::Failure;
+use multibeam_reader::{Run, TargetRun, TargetRunStatus, Test, TestRole};
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_model::SpecState;
 use multibeam_model::same_tests::newest_test_names;
 use multibeam_reader::order;
 use multibeam_reader::trend::TestObservation;
@@ -10,35 +11,37 @@ use multibeam_reader::trend::TestObservation;
 use super::{CompareError, TargetHistory, TargetSummary};
 use crate::bits::TargetSet;
 use crate::history::{FailureTrend, SpecRunResult, classify_trend};
-use multibeam_reader::outcomes::{Outcome, Run, Target};
 
 /// A matrix of outcomes, with one row per test and one column per target.
 pub(super) struct OutcomeTable<'a> {
     pub(super) runs: Vec<&'a Run>,
     pub(super) earlier_runs: Vec<&'a Run>,
     /// Sorted by run and name.
-    targets: Vec<(&'a Run, &'a Target)>,
+    targets: Vec<(&'a Run, &'a TargetRun)>,
     pub(super) target_ids: Vec<String>,
-    /// For each compared target, its occurrences in earlier runs: the run, and an index into [`Test::earlier`].
+    /// For each compared target, its occurrences in earlier runs: the run, and an index into [`Row::earlier`].
     earlier_instances: Vec<Vec<(&'a Run, usize)>>,
     /// How many tests passed in each compared target (`[0]`), and in each target of the earlier runs (`[1]`).
     passed_counts: [Vec<usize>; 2],
     /// Tests with a result in at least one target, by name.
-    pub(super) tests: Vec<Test<'a>>,
+    pub(super) tests: Vec<Row<'a>>,
 }
 
 /// A test and its outcome in each target. Its name can differ between targets.
-pub(super) struct Test<'a> {
+pub(super) struct Row<'a> {
     /// The test's newest name.
     pub(super) name: &'a str,
+    /// Its number among the tests of this name.
+    pub(super) occurrence: u32,
     /// The other names that the test has in the targets.
     pub(super) other_names: BTreeSet<&'a str>,
     /// The targets where it fails.
     pub(super) failing: TargetSet,
     /// The targets where it passes.
     pub(super) passing: TargetSet,
-    outcomes: Vec<Option<&'a Outcome>>,
-    earlier: Vec<Option<&'a Outcome>>,
+    /// The test in each target.
+    pub(super) tests: Vec<Option<&'a Test>>,
+    earlier: Vec<TestObservation>,
     /// Whether the test belongs in the table: a spec that passed or failed, or a suite node that failed.
     is_counted: bool,
 }
@@ -61,7 +64,7 @@ impl<'a> OutcomeTable<'a> {
         if targets.is_empty() {
             return Err(CompareError::NoTarget);
         }
-        let id = |(run, target): &(&Run, &Target)| match runs.len() {
+        let id = |(run, target): &(&Run, &TargetRun)| match runs.len() {
             1 => target.name.clone(),
             _ => format!("{}/{}", run.id, target.name),
         };
@@ -76,9 +79,7 @@ impl<'a> OutcomeTable<'a> {
         });
         let earlier_instances = earlier_instances.collect();
         let tests = collect_tests(&targets, &earlier_targets);
-        let passed = |(_, target): &(&Run, &Target)| {
-            target.counted().filter(|outcome| outcome.failed() == Some(false)).count()
-        };
+        let passed = |(_, target): &(&Run, &TargetRun)| target.counts().passed as usize;
         let passed = [&targets, &earlier_targets]
             .map(|target_list| target_list.iter().map(passed).collect());
         Ok(Self {
@@ -114,15 +115,15 @@ impl<'a> OutcomeTable<'a> {
     }
 
     /// How the outcomes of a test in these targets compare with earlier runs.
-    pub(super) fn history(&self, test: &Test<'_>, targets: &TargetSet) -> Vec<TargetHistory> {
+    pub(super) fn history(&self, test: &Row<'_>, targets: &TargetSet) -> Vec<TargetHistory> {
         let history_of = |index: usize| {
             let earlier = self.earlier_instances[index].iter();
             let earlier = earlier.map(|(run, earlier_index)| SpecRunResult {
                 run: &run.id,
-                outcome: TestObservation::from(test.earlier[*earlier_index]),
+                outcome: test.earlier[*earlier_index],
                 passed: self.passed_counts[1][*earlier_index],
             });
-            let outcome = TestObservation::from(test.outcomes[index]);
+            let outcome = TestObservation::from(test.tests[index].map(|test| &test.outcome));
             let current = SpecRunResult {
                 run: &self.targets[index].0.id,
                 outcome,
@@ -138,44 +139,54 @@ impl<'a> OutcomeTable<'a> {
     pub(super) fn summaries(&self, labels: &[BTreeMap<String, String>]) -> Vec<TargetSummary> {
         let labelled_targets = self.targets.iter().zip(&self.target_ids).zip(labels);
         let summaries = labelled_targets.map(|(((run, target), id), labels)| {
-            let count =
-                |failed| target.counted().filter(|outcome| outcome.failed() == failed).count();
-            let interrupted =
-                target.counted().filter(|outcome| **outcome == Outcome::Interrupted).count();
+            let nodes =
+                target.tests.iter().filter(|test| test.role != TestRole::Test && test.has_failed());
+            let (mut counts, failed_suite_nodes) = (target.counts(), nodes.count() as u32);
+            counts.failed += counts.lost + failed_suite_nodes;
+            let incomplete = match &target.end {
+                TargetRunStatus::Running => Some("it has not ended".to_owned()),
+                TargetRunStatus::Incomplete(reason) => Some(reason.to_string()),
+                TargetRunStatus::Passed | TargetRunStatus::NoFailure | TargetRunStatus::Failed => {
+                    None
+                }
+            };
             TargetSummary {
                 id: id.clone(),
                 run: run.id.clone(),
                 labels: labels.clone(),
-                passed: count(Some(false)),
-                failed: count(Some(true)),
-                skipped: count(None) - interrupted,
-                interrupted,
+                counts,
+                failed_suite_nodes,
+                incomplete,
             }
         });
         summaries.collect()
     }
 }
 
-impl Test<'_> {
-    /// The states and messages of its failures.
-    pub(super) fn failures(&self) -> impl Iterator<Item = (SpecState, &str)> {
-        self.outcomes.iter().flatten().filter_map(|outcome| match outcome {
-            Outcome::Failed { state, message } => Some((*state, message.as_str())),
-            _ => None,
+impl<'a> Row<'a> {
+    /// Its failures in all targets.
+    pub(super) fn failures(&self) -> impl Iterator<Item = Failure<'a>> {
+        let failed = self
+            .failing
+            .members()
+            .into_iter()
+            .filter_map(|target| Some((target, self.tests[target]?)));
+        failed.flat_map(|(target, test)| {
+            test.deciding_attempts().map(move |attempt| Failure { target, test, attempt })
         })
     }
 }
 
 fn oldest_first(runs: &[Run]) -> Vec<&Run> {
     let mut runs: Vec<&Run> = runs.iter().collect();
-    runs.sort_by_key(|run| order::sort_key(run.started, &run.id));
+    runs.sort_by_key(|run| order::sort_key(run.started.unwrap_or_default().0, &run.id));
     runs
 }
 
-fn targets_of<'a>(runs: &[&'a Run]) -> Vec<(&'a Run, &'a Target)> {
+fn targets_of<'a>(runs: &[&'a Run]) -> Vec<(&'a Run, &'a TargetRun)> {
     let mut targets = Vec::new();
     for run in runs {
-        let mut sorted: Vec<&Target> = run.targets.iter().collect();
+        let mut sorted: Vec<&TargetRun> = run.targets.iter().collect();
         sorted.sort_by_key(|target| &target.name);
         targets.extend(sorted.into_iter().map(|target| (*run, target)));
     }
@@ -184,52 +195,64 @@ fn targets_of<'a>(runs: &[&'a Run]) -> Vec<(&'a Run, &'a Target)> {
 
 /// Whether targets of two runs are the same configuration. Normally their names must be equal. But results from other
 /// tools may have one unnamed target, which gets its run's id as its name; all such targets are considered the same.
-fn is_same_target(left: &(&Run, &Target), right: &(&Run, &Target)) -> bool {
-    let is_named_after_run = |(run, target): &(&Run, &Target)| run.id == target.name;
+fn is_same_target(left: &(&Run, &TargetRun), right: &(&Run, &TargetRun)) -> bool {
+    let is_named_after_run = |(run, target): &(&Run, &TargetRun)| run.id == target.name;
     left.1.name == right.1.name || is_named_after_run(left) && is_named_after_run(right)
 }
 
 /// The tests with a result in at least one target. A spec that was renamed between targets becomes one test, but two
 /// specs within one target are never merged.
 fn collect_tests<'a>(
-    targets: &[(&'a Run, &'a Target)],
-    earlier: &[(&'a Run, &'a Target)],
-) -> Vec<Test<'a>> {
+    targets: &[(&'a Run, &'a TargetRun)],
+    earlier: &[(&'a Run, &'a TargetRun)],
+) -> Vec<Row<'a>> {
     let all_targets = earlier.iter().chain(targets);
-    let names =
-        newest_test_names(all_targets.map(|(_, target)| target.specs.keys().map(String::as_str)));
-    let new_test = |name: &&'a str| {
-        let empty = || TargetSet::empty(targets.len());
-        let test = Test {
-            name,
-            other_names: BTreeSet::new(),
-            failing: empty(),
-            passing: empty(),
-            outcomes: vec![None; targets.len()],
-            earlier: vec![None; earlier.len()],
-            is_counted: false,
-        };
-        (*name, test)
+    let names = newest_test_names(all_targets.map(|(_, target)| {
+        compared(target).filter(|test| test.occurrence == 1).map(|test| test.name.as_str())
+    }));
+    let id = |test: &'a Test| {
+        (names.get(test.name.as_str()).copied().unwrap_or(&test.name), test.occurrence)
     };
-    let mut tests: BTreeMap<&str, Test<'a>> = names.values().map(new_test).collect();
+    let mut rows: BTreeMap<(&str, u32), Row<'a>> = BTreeMap::new();
     for (index, (_, target)) in targets.iter().enumerate() {
-        for (spec, outcome) in &target.specs {
-            let Some(test) = tests.get_mut(names[spec.as_str()]) else { continue };
-            test.outcomes[index] = Some(outcome);
-            let Some(failed) = outcome.failed() else { continue };
-            (if failed { &mut test.failing } else { &mut test.passing }).insert(index);
-            test.is_counted |= target.counts_toward_totals(spec, outcome);
-            if spec != test.name {
-                test.other_names.insert(spec);
-            }
+        for test in compared(target) {
+            let (name, occurrence) = id(test);
+            let unlisted = |(_, target): &(&Run, &TargetRun)| {
+                // Otherwise its absence could count as a pass, since some tools list only failures.
+                if target.roster.contains(name) {
+                    TestObservation::Skipped
+                } else {
+                    TestObservation::Absent
+                }
+            };
+            let row = rows.entry((name, occurrence)).or_insert_with(|| Row {
+                name,
+                occurrence,
+                other_names: BTreeSet::new(),
+                failing: TargetSet::empty(targets.len()),
+                passing: TargetSet::empty(targets.len()),
+                tests: vec![None; targets.len()],
+                earlier: earlier.iter().map(unlisted).collect(),
+                is_counted: false,
+            });
+            row.tests[index] = Some(test);
+            let Some(failed) = test.outcome.failed() else { continue };
+            (if failed { &mut row.failing } else { &mut row.passing }).insert(index);
+            row.is_counted |= test.is_counted();
+            row.other_names.extend((test.name != name).then_some(test.name.as_str()));
         }
     }
     for (index, (_, target)) in earlier.iter().enumerate() {
-        for (spec, outcome) in &target.specs {
-            if let Some(test) = tests.get_mut(names[spec.as_str()]) {
-                test.earlier[index] = Some(outcome);
+        for test in compared(target) {
+            if let Some(row) = rows.get_mut(&id(test)) {
+                row.earlier[index] = Some(&test.outcome).into();
             }
         }
     }
-    tests.into_values().filter(|test| test.is_counted).collect()
+    rows.into_values().filter(|row| row.is_counted).collect()
+}
+
+/// The tests of a target, except those that only repeat another's failure.
+fn compared(target: &TargetRun) -> impl Iterator<Item = &Test> {
+    target.tests.iter().filter(|test| test.role != TestRole::Repeat)
 }

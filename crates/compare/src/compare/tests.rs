@@ -1,38 +1,51 @@
 //! Tests that outcomes are compared, counted, and grouped, regardless of their order.
 
+use std::sync::Arc;
+
 use multibeam_model::outcome::SpecState;
+use multibeam_reader::{FailureKind, NoResultCause, Outcome, TargetRun, Test, TestRole};
+use multibeam_text::Style;
 use proptest::prelude::*;
 
 use super::*;
-use crate::show::{html, json, markdown, text};
-use multibeam_reader::outcomes::{Outcome, Target};
-
-fn failed(message: &str) -> Outcome {
-    Outcome::Failed { state: SpecState::Failed, message: message.to_owned() }
-}
+use crate::show::document::{document, page};
+use crate::show::fixture::{failed, run, spec, target_with};
+use crate::show::json_with_gaps;
 
 /// A target with the specs `a`, `b`, and so on, one per letter of `outcomes`: `p` passed, `f` and `g` failed with
-/// different messages, `s` skipped, `r` passed on retry, `-` absent.
-fn target(name: &str, labels: &[(&str, &str)], outcomes: &str) -> Target {
-    let labels = labels.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-    let mut target =
-        Target { name: name.to_owned(), labels: labels.collect(), ..Target::default() };
-    for (spec, letter) in ('a'..='z').zip(outcomes.chars()) {
-        let outcome = match letter {
-            'p' => Outcome::Passed,
-            'f' => failed("no"),
-            'g' => failed("other"),
-            's' => Outcome::Skipped,
-            'r' => Outcome::Flaked,
-            _ => continue,
-        };
-        target.add(spec.to_string(), outcome);
-    }
-    target
+/// different messages, `c` failed with a known cause, `l` lost, `i` interrupted, `n` not run, `s` skipped, `r` passed
+/// on retry, `-` absent.
+fn target(name: &str, labels: &[(&str, &str)], outcomes: &str) -> TargetRun {
+    let tests = ('a'..='z').zip(outcomes.chars()).filter_map(|(name, letter)| {
+        let name = &name.to_string();
+        let (title, advice, proof) =
+            ("DNS is down".to_owned(), "Start it.".to_owned(), vec!["no answer".to_owned()]);
+        let cause = Arc::new(Cause { title, advice, proof, ..Cause::default() });
+        Some(match letter {
+            'p' => spec(name, Outcome::Passed),
+            'f' => failed(name, "no"),
+            'g' => failed(name, "other"),
+            'c' => failed(name, "").with_failure(&format!("lookup {name}"), Some(cause)),
+            'l' => spec(
+                name,
+                Outcome::Failed { state: SpecState::Interrupted, kind: FailureKind::Lost },
+            ),
+            'i' => spec(name, Outcome::Interrupted),
+            'n' => spec(name, Outcome::Skipped(NoResultCause::Unknown)),
+            's' => spec(name, Outcome::SKIPPED),
+            'r' => spec(name, Outcome::Flaked),
+            _ => return None,
+        })
+    });
+    target_with(name, labels, tests.collect())
 }
 
-fn run(id: &str, started: i64, targets: Vec<Target>) -> Run {
-    Run { id: id.to_owned(), started, targets }
+/// The comparison as text, Markdown, HTML, and JSON.
+fn formats(comparison: &Comparison) -> [String; 4] {
+    let gaps = Default::default();
+    let document = document(comparison, &gaps);
+    let text = document.terminal().iter().map(|line| line.paint(Style::PLAIN) + "\n").collect();
+    [text, document.markdown(), page(comparison, &gaps), json_with_gaps(comparison, &gaps)]
 }
 
 fn specs(group: &FailureGroup) -> Vec<&str> {
@@ -40,64 +53,74 @@ fn specs(group: &FailureGroup) -> Vec<&str> {
 }
 
 #[test]
-fn a_spec_interrupted_by_a_cancel_has_not_failed() {
-    let outcomes = |first: SpecState| {
-        let mut target = target("t", &[], "pp");
-        for (spec, state) in [("cut  short", first), ("lost", SpecState::Interrupted)] {
-            let failed = Outcome::Failed { state, message: String::new() };
-            target.specs.insert(spec.to_owned(), failed);
-        }
-        target
+fn a_cancelled_run_is_incomplete_and_its_specs_are_neither_failed_nor_skipped() {
+    let mut cancelled = target("t", &[], "ppiinnns");
+    cancelled.end = multibeam_reader::TargetRunStatus::Incomplete(
+        multibeam_reader::IncompleteReason::NotAllRan("cancelled".to_owned()),
+    );
+    let comparison = compare(&[run("r", 0, vec![cancelled])], &[], None).unwrap();
+    let expected = SpecResultCounts {
+        passed: 2,
+        interrupted: 2,
+        not_run: 3,
+        skipped: 1,
+        ..Default::default()
     };
-    let summary = |cancelled_by: Option<&str>| {
-        let lost = serde_json::json!({
-            "attempt": "t0g1#1", "specs": ["lost"], "process": "s1p1", "worker": "w", "cluster": "c",
-            "cause": "its worker w was lost", "reported": [], "final": true,
-        });
-        let target = serde_json::json!({
-            "name": "t", "dir": "t", "labels": {}, "clusters": ["c"], "verdict": null, "cause": null,
-            "started": null, "ended": null, "suite": null, "specs": null,
-            "failures": [{"spec": "lost", "state": "interrupted", "cause": lost["cause"]}],
-            "sessions": [], "lostAttempts": [lost],
-        });
-        serde_json::from_value(serde_json::json!({
-            "format": 1, "run": "r", "name": "n", "rerunOf": null, "notCertifiable": [],
-            "started": "2026-01-01T00:00:00Z", "ended": "2026-01-01T01:00:00Z",
-            "cancelledBy": cancelled_by, "resumed": [],
-            "verdict": null, "seed": 1, "matrixJunit": false, "cleaned": [], "targets": [target],
-        }))
-        .unwrap()
-    };
-    for (cancelled_by, state, expected) in [
-        (Some("me"), SpecState::Interrupted, (1, 1)),
-        (Some("me"), SpecState::Failed, (2, 0)),
-        (None, SpecState::Interrupted, (2, 0)),
-    ] {
-        let comparison =
-            compare(&[Run::of(&summary(cancelled_by), vec![outcomes(state)])], &[], None).unwrap();
-        let target = &comparison.targets[0];
-        assert_eq!((target.failed, target.interrupted), expected, "{cancelled_by:?} {state}");
-        assert_eq!((target.passed, target.skipped), (2, 0));
-        let mentions_cancel =
-            text::lines(&comparison)[2].iter().any(|(_, text)| text.contains("cancelled"));
-        assert_eq!(mentions_cancel, expected.1 > 0);
+    assert_eq!((comparison.targets[0].counts, comparison.groups.len()), (expected, 0));
+    for text in formats(&comparison) {
+        assert!(text.contains("incomplete") && text.contains("cancelled"), "{text}");
     }
+    let lost = compare(&[run("r", 0, vec![target("t", &[], "pl")])], &[], None).unwrap();
+    assert_eq!((lost.targets[0].counts.failed, lost.groups.len()), (1, 1));
+}
+
+#[test]
+fn a_known_cause_comes_before_a_guess_from_labels() {
+    let targets =
+        vec![target("x", &[("mode", "nft")], "fcc"), target("y", &[("mode", "ipvs")], "ppp")];
+    let comparison = compare(&[run("r", 0, targets)], &[], None).unwrap();
+    assert_eq!(Vec::from_iter(comparison.groups.iter().map(specs)), [vec!["b", "c"], vec!["a"]]);
+    for text in formats(&comparison) {
+        for part in ["DNS is down", "no answer", "Start it.", "lookup b", "lookup c"] {
+            assert!(text.contains(part), "{part}: {text}");
+        }
+        assert!(!text.contains("weak"), "{text}");
+    }
+}
+
+#[test]
+fn two_specs_of_one_name_stay_apart() {
+    let twins = |name: &str, mut second: Test| {
+        second.occurrence = 2;
+        target_with(name, &[], vec![spec("a", Outcome::Passed), second])
+    };
+    let targets = vec![twins("x", spec("a", Outcome::Passed)), twins("y", failed("a", "no"))];
+    let comparison = compare(&[run("r", 0, targets)], &[], None).unwrap();
+    assert_eq!((comparison.specs, comparison.targets[0].counts.passed), (2, 2));
+    assert_eq!(Vec::from_iter(comparison.groups[0].specs.iter().map(|spec| spec.occurrence)), [2]);
 }
 
 #[test]
 fn a_suite_node_counts_if_it_fails() {
     let node = |name: &str, outcome| {
-        let mut target = target(name, &[("mode", name)], "pp");
-        target.add_suite_node("[BeforeSuite]".to_owned(), outcome);
-        target
+        let node = Test::new("[BeforeSuite]".to_owned(), TestRole::Setup, outcome);
+        target_with(
+            name,
+            &[("mode", name)],
+            vec![node, spec("a", Outcome::Passed), spec("b", Outcome::Passed)],
+        )
     };
     let passed = vec![node("x", Outcome::Passed), node("y", Outcome::Passed)];
     let comparison = compare(&[run("r", 0, passed)], &[], None).unwrap();
-    assert_eq!((comparison.specs, comparison.targets[0].passed), (2, 2));
-    let failing = vec![node("x", Outcome::Passed), node("y", failed("no"))];
+    assert_eq!((comparison.specs, comparison.targets[0].counts.passed), (2, 2));
+    let failing = vec![node("x", Outcome::Passed), node("y", Outcome::failure(SpecState::Failed))];
     let comparison = compare(&[run("r", 0, failing)], &[], None).unwrap();
     assert_eq!(
-        (comparison.specs, comparison.targets[0].passed, comparison.targets[1].failed),
+        (
+            comparison.specs,
+            comparison.targets[0].counts.passed,
+            comparison.targets[1].counts.failed
+        ),
         (3, 2, 1)
     );
     assert_eq!(
@@ -120,7 +143,7 @@ fn specs_that_fail_together_with_the_same_message_are_one_group() {
     assert_eq!(groups, [vec!["a", "b"], vec!["d"], vec!["f"], vec!["c", "e"]]);
     assert_eq!(comparison.groups[3].explanation, Explanation::Everywhere);
     assert_eq!(comparison.groups[3].undecided, ["z"]);
-    assert_eq!(comparison.targets[2].skipped, 1);
+    assert_eq!(comparison.targets[2].counts.skipped, 1);
     let uneven: Vec<_> = comparison.uneven.iter().map(|u| (&u.ran, &u.specs)).collect();
     assert_eq!(uneven.len(), 1);
     assert_eq!(uneven[0].1, &["c", "e"]);
@@ -186,35 +209,28 @@ fn earlier_runs_distinguish_flaky_from_consistent_failures() {
 
 /// A run with a single target, in which `specs` fail and `passes` passes.
 fn release(id: &str, started: i64, specs: &[&str], passes: &str) -> Run {
-    let mut target = target("p", &[], "");
-    for spec in specs {
-        target.add((*spec).to_owned(), failed("no"));
-    }
-    target.add(passes.to_owned(), Outcome::Passed);
-    run(id, started, vec![target])
+    let tests = specs.iter().map(|name| failed(name, "no")).chain([spec(passes, Outcome::Passed)]);
+    run(id, started, vec![target_with("p", &[], tests.collect())])
 }
 
 #[test]
 fn a_test_is_matched_across_releases_that_spell_its_name_differently() {
     let old_names = ["[sig-a] x [Serial] y [Conformance]", "[sig-a] z [Feature:Z]"];
     let new_names = ["[sig-a] x y [Conformance] [Serial]", "[sig-a] z [Conformance]"];
-    let old = release("v1.36", 1, &old_names, "[sig-a] same [Slow] [Conformance]");
-    let new = release("v1.37", 2, &new_names, "[sig-a] same [Conformance] [Slow]");
-    let comparison = compare(&[new.clone(), old.clone()], &[], None).unwrap();
+    let old = || release("v1.36", 1, &old_names, "[sig-a] same [Slow] [Conformance]");
+    let new = || release("v1.37", 2, &new_names, "[sig-a] same [Conformance] [Slow]");
+    let comparison = compare(&[new(), old()], &[], None).unwrap();
     assert_eq!((comparison.specs, comparison.differing, comparison.failing_everywhere), (3, 0, 2));
     assert_eq!((comparison.uneven.len(), comparison.groups.len()), (0, 1));
     assert_eq!(specs(&comparison.groups[0]), new_names);
     let other = comparison.groups[0].specs.iter().flat_map(|spec| &spec.other_names);
     assert_eq!(other.collect::<Vec<_>>(), old_names.iter().collect::<Vec<_>>());
-    for rendered in [
-        html::page(&comparison, &Default::default()),
-        markdown::write(&comparison, &Default::default()),
-    ] {
+    for rendered in &formats(&comparison)[..3] {
         assert!(rendered.contains(new_names[0]) && !rendered.contains(old_names[0]), "{rendered}");
     }
 
     let again = FailureTrend::New { passed: 0 };
-    let comparison = compare(&[new], &[old], None).unwrap();
+    let comparison = compare(&[new()], &[old()], None).unwrap();
     let history = comparison.groups[0].specs.iter().map(|spec| &spec.history[0].steadiness);
     assert_eq!(history.collect::<Vec<_>>(), [&again, &again]);
     assert!(comparison.groups[0].specs.iter().all(|spec| spec.other_names.is_empty()));
@@ -247,19 +263,14 @@ fn duplicates_and_missing_targets_or_labels_are_errors() {
 
 #[test]
 fn a_nightly_run_is_rendered_as_text() {
-    let lines = text::lines(&crate::show::fixture::nightly());
-    let plain: Vec<String> = lines
-        .iter()
-        .map(|line| line.iter().map(|(_, text)| text.as_str()).collect::<String>())
-        .collect();
-    let plain = plain.join("\n");
+    let [plain, ..] = formats(&crate::show::fixture::nightly());
     let expected = include_str!("nightly.txt");
     assert_eq!(plain.trim_end(), expected.trim_end(), "\n{plain}");
 }
 
 /// Runs of targets with random labels and outcomes.
 fn arbitrary_runs() -> impl Strategy<Value = Vec<Run>> {
-    let target_of = ("[ab]", "[xyz]", "[pfgsr-]{6}");
+    let target_of = ("[ab]", "[xyz]", "[pfgcsr-]{6}");
     let targets = proptest::collection::vec(target_of, 1..6);
     proptest::collection::vec(targets, 1..4).prop_map(|runs| {
         let runs = runs.into_iter().enumerate().map(|(number, targets)| {
@@ -284,7 +295,8 @@ proptest! {
     ) {
         let (earlier, now) = runs.split_at(earlier.min(runs.len() - 1));
         let turned = |runs: &[Run]| {
-            let mut runs = runs.to_vec();
+            let copy = |old: &Run| run(&old.id, old.started.unwrap().0, old.targets.clone());
+            let mut runs = Vec::from_iter(runs.iter().map(copy));
             let by = turn % runs.len().max(1);
             runs.rotate_left(by);
             for run in &mut runs {
@@ -296,10 +308,7 @@ proptest! {
         };
         let one = compare(now, earlier, None).unwrap();
         let other = compare(&turned(now), &turned(earlier), None).unwrap();
-        prop_assert_eq!(json(&one), json(&other));
-        prop_assert_eq!(html::page(&one, &Default::default()), html::page(&other, &Default::default()));
-        prop_assert_eq!(markdown::write(&one, &Default::default()), markdown::write(&other, &Default::default()));
-        prop_assert_eq!(text::lines(&one), text::lines(&other));
+        prop_assert_eq!(formats(&one), formats(&other));
     }
 
     #[test]
@@ -308,15 +317,18 @@ proptest! {
         let mut seen = BTreeSet::new();
         for group in &actual.groups {
             for spec in &group.specs {
-                prop_assert!(seen.insert(spec.spec.clone()));
+                prop_assert!(seen.insert((spec.spec.clone(), group.cause.is_some())));
             }
-            let all = group.failing.len() + group.passing.len() + group.undecided.len();
-            prop_assert_eq!(all, actual.targets.len());
+            // A spec that fails for another cause in a target neither fails nor passes there for this group.
+            let all = BTreeSet::from_iter([&group.failing, &group.passing, &group.undecided].into_iter().flatten());
+            prop_assert_eq!(all.len(), group.failing.len() + group.passing.len() + group.undecided.len());
+            let has_causes = actual.groups.iter().any(|group| group.cause.is_some());
+            prop_assert!(has_causes || all.len() == actual.targets.len());
         }
-        let outcomes = runs.iter().flat_map(|run| &run.targets).flat_map(|target| &target.specs);
-        let failing = outcomes.filter(|(_, outcome)| outcome.failed() == Some(true));
-        let failing: BTreeSet<String> = failing.map(|(spec, _)| spec.clone()).collect();
+        let tests = runs.iter().flat_map(|run| &run.targets).flat_map(|target| &target.tests);
+        let failing = BTreeSet::from_iter(tests.filter(|test| test.has_failed()).map(|test| (test.name.clone(), test.cause().is_some())));
+        let names = BTreeSet::from_iter(failing.iter().map(|(name, _)| name)).len();
         prop_assert_eq!(seen, failing);
-        prop_assert_eq!(actual.differing + actual.failing_everywhere, actual.groups.iter().map(|g| g.specs.len()).sum::<usize>());
+        prop_assert_eq!(actual.differing + actual.failing_everywhere, names);
     }
 }

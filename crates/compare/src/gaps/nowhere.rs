@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::same_tests::newest_test_names;
-use multibeam_reader::roster::{NoResultCause, SkippedSpecs, SpecPatternMatcher};
+use multibeam_reader::NoResultCause;
+use multibeam_reader::groups::SkippedSpecs;
+use multibeam_reader::roster::SpecPatternMatcher;
 
 use super::StoppedSpecGroup;
-use super::reasons::{SkipMatchers, group_by_reason};
+use super::reasons::SkipMatchers;
 use super::run_coverage::{RunCoverage, SelectedOutcome, unpack_names};
+use multibeam_reader::groups::group_by_reason;
 
 /// The specs that have a result in none of `newest_runs`, because they skip themselves or a per-target skip excludes
 /// them. Specs in `stopped` are omitted, because they are already reported as having stopped running.

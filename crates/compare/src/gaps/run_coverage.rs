@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use multibeam_reader::NoResultCause;
 use multibeam_reader::recorded::TargetRunMetadata;
-use multibeam_reader::roster::{Filters, NoResultCause};
+use multibeam_reader::roster::Filters;
 
 /// Terminates each name in a packed list.
 const SEPARATOR: char = '\0';

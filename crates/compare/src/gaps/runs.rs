@@ -3,15 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_reader::roster::{NoResultCause, SpecRoster};
+use multibeam_reader::NoResultCause;
 use multibeam_reader::trend::TrendThresholds;
-use multibeam_reader::{
-    Run, TargetRun, into_run_outcomes, mark_unselected_failures_skipped, order,
-};
+use multibeam_reader::{Outcome, Run, TargetRun, TestRole, order};
 
-use super::{CoverageGaps, RunCoverage, SelectedOutcome, TargetTimeline, pack_names};
+use super::run_coverage::{RunCoverage, SelectedOutcome, pack_names};
+use super::{CoverageGaps, TargetTimeline};
 use crate::compare::{CompareError, Comparison, compare};
-use multibeam_reader::outcomes::{Outcome, Target};
 
 /// Compares the targets of `all_runs`. The first `earlier_count` runs serve only as history. `allowed_labels` restricts
 /// the target labels that may be used to explain failures.
@@ -24,19 +22,14 @@ pub fn compare_runs(
     allowed_labels: Option<&[String]>,
 ) -> Result<(Comparison, CoverageGaps), CompareError> {
     let earlier_count = earlier_count.min(all_runs.len());
-    let rosters = Vec::from_iter(all_runs.iter().map(|run| {
-        let roster_of = |target: &TargetRun| (target.roster.clone(), target.is_complete());
-        Vec::from_iter(run.targets.iter().filter(|_| !run.is_rerun).map(roster_of))
-    }));
-    mark_unselected_failures_skipped(&mut all_runs[..earlier_count]);
-    let all_runs = into_run_outcomes(all_runs);
+    order::assign_start_times(&mut all_runs);
     let comparison =
         compare(&all_runs[earlier_count..], &all_runs[..earlier_count], allowed_labels)?;
-    let mut runs = Vec::from_iter(all_runs.iter().zip(&rosters).enumerate());
-    runs.sort_by_key(|(_, (run, _))| order::sort_key(run.started, &run.id));
+    let mut runs = Vec::from_iter(all_runs.iter().enumerate().filter(|(_, run)| !run.is_rerun));
+    runs.sort_by_key(|(_, run)| order::sort_key(run.started.unwrap_or_default().0, &run.id));
     let mut timelines: BTreeMap<&str, (bool, TargetTimeline<'_>)> = BTreeMap::new();
-    for (index, (run, rosters)) in runs {
-        for (target, (roster, is_complete)) in run.targets.iter().zip(rosters) {
+    for (index, run) in runs {
+        for target in &run.targets {
             // Results from another tool may have a single target that is named after its run. The empty key puts all
             // such targets on one timeline.
             let key = if target.name == run.id { "" } else { &target.name };
@@ -44,7 +37,7 @@ pub fn compare_runs(
             let (is_compared, timeline) = timelines.entry(key).or_insert_with(empty_timeline);
             *is_compared |= index >= earlier_count;
             timeline.target = &target.name;
-            timeline.runs.push(run_coverage(&run.id, target, roster, *is_complete));
+            timeline.runs.push(run_coverage(&run.id, target));
         }
     }
     let compared = timelines
@@ -57,38 +50,28 @@ pub fn compare_runs(
     Ok((comparison, gaps))
 }
 
-/// Combines a target's outcomes with its roster: the list of all specs of the suite, including those that did not run.
-fn run_coverage<'a>(
-    run: &'a str,
-    target: &'a Target,
-    roster: &'a SpecRoster,
-    is_complete: bool,
-) -> RunCoverage<'a> {
-    let is_left_out = |name: &String| {
-        !roster.selected.contains(name)
-            && (roster.filtered.contains(name) || roster.pending.contains(name))
-    };
-    let tests = target
-        .specs
-        .iter()
-        .filter(|(name, _)| !target.suite_nodes.contains(*name) && !is_left_out(name));
-    let selected = tests.map(|(name, outcome)| {
-        let status = match outcome {
+/// Which specs of a target ran. Of those with the same name, the worst outcome counts.
+fn run_coverage<'a>(run: &'a str, target: &'a TargetRun) -> RunCoverage<'a> {
+    let namesakes = target.tests.chunk_by(|a, b| a.name == b.name);
+    let specs =
+        namesakes.filter_map(|tests| tests.iter().max_by_key(|test| test.outcome.severity()));
+    let selected = specs.filter(|test| test.role == TestRole::Test).map(|test| {
+        let status = match &test.outcome {
             Outcome::Passed | Outcome::Flaked => SelectedOutcome::Passed,
-            Outcome::Failed { .. } if roster.selected.contains(name) => SelectedOutcome::Failed,
+            Outcome::Failed { .. } if test.is_listed => SelectedOutcome::Failed,
             Outcome::Failed { .. } => SelectedOutcome::FailedOutsideRoster,
             Outcome::Interrupted => SelectedOutcome::NoResult(NoResultCause::Unknown),
-            Outcome::Skipped => SelectedOutcome::NoResult(roster.no_result_cause(name)),
+            Outcome::Skipped(cause) => SelectedOutcome::NoResult(cause.map(String::as_str)),
         };
-        (name.as_str(), status)
+        (test.name.as_str(), status)
     });
     RunCoverage {
         run,
         selected: selected.collect(),
-        filtered: pack_names(&roster.filtered).into(),
-        pending: pack_names(&roster.pending).into(),
-        filters: &roster.filters,
-        is_complete,
+        filtered: pack_names(&target.roster.filtered).into(),
+        pending: pack_names(&target.roster.pending).into(),
+        filters: &target.roster.filters,
+        is_complete: target.is_complete(),
         metadata: None,
         blockers: BTreeMap::new(),
     }

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::same_tests::newest_test_names;
-use multibeam_reader::roster::NoResultCause;
+use multibeam_reader::NoResultCause;
 use multibeam_reader::trend::TrendThresholds;
 
-use super::reasons::{SkipMatchers, representative_reason};
+use super::reasons::SkipMatchers;
 use super::run_coverage::{RunCoverage, SelectedOutcome, unpack_names};
 use super::{NotRunCause, StoppedSpec, StoppedSpecGroup};
-use crate::message::mask_variable_parts;
+use multibeam_reader::groups::representative_reason;
+use multibeam_reader::message::mask_variable_parts;
 
 /// A spec that has run, or was blocked by a failure in its Ordered container. Runs are identified by index.
 #[derive(Clone, Copy, Default)]

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_reader::roster::{Filters, NoResultCause, SkipWithReason};
+use multibeam_reader::NoResultCause;
+use multibeam_reader::roster::{Filters, SkipWithReason};
 use multibeam_reader::trend::TrendThresholds;
 
 use super::{CoverageGaps, NotRunCause, RunCoverage, SelectedOutcome, TargetTimeline, pack_names};

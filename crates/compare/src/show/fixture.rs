@@ -1,34 +1,51 @@
 //! A nightly matrix with a failure of each kind, for the tests of all output formats.
 
-use std::collections::BTreeMap;
-
+use multibeam_model::Timestamp;
 use multibeam_model::outcome::SpecState;
+use multibeam_reader::{Outcome, ReportedRunStatus, Run, TargetRun, Test, TestRole};
 
 use crate::compare::{Comparison, compare};
-use multibeam_reader::outcomes::{Outcome, Run, Target};
 
 const IPVS_FAILING_SPEC: &str = "[sig-network] Services should serve [Conformance]";
 
-fn failed(message: &str) -> Outcome {
-    Outcome::Failed { state: SpecState::Failed, message: message.to_owned() }
+pub(crate) fn spec(name: &str, outcome: Outcome) -> Test {
+    Test::new(name.to_owned(), TestRole::Test, outcome)
+}
+
+pub(crate) fn failed(name: &str, message: &str) -> Test {
+    spec(name, Outcome::failure(SpecState::Failed)).with_failure(message, None)
+}
+
+pub(crate) fn target_with(name: &str, labels: &[(&str, &str)], mut tests: Vec<Test>) -> TargetRun {
+    let mut target = TargetRun::default();
+    tests.sort_by(|a, b| a.id().cmp(&b.id()));
+    target.labels =
+        labels.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+    (target.name, target.tests) = (name.to_owned(), tests);
+    target.end = target.status_with(ReportedRunStatus::Nothing);
+    target
+}
+
+pub(crate) fn run(id: &str, started: i64, targets: Vec<TargetRun>) -> Run {
+    let mut run = Run::default();
+    (run.id, run.name, run.started, run.targets) =
+        (id.to_owned(), id.to_owned(), Some(Timestamp(started)), targets);
+    run
 }
 
 /// Three CNIs × three modes of kube-proxy. `night` is 0, 1, or 2; more specs fail in the last one.
-pub(crate) fn run(night: i64) -> Run {
+fn night(night: i64) -> Run {
     let mut targets = Vec::new();
     for cni in ["calico", "cilium", "flannel"] {
         for mode in ["iptables", "ipvs", "nftables"] {
             let index = targets.len();
-            let labels = [("cni", cni), ("kube-proxy", mode)];
-            let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
-            let mut target = Target {
-                name: format!("{cni}-{mode}"),
-                labels: BTreeMap::from(labels),
-                ..Target::default()
-            };
-            let mut add = |spec: &str, is_failed: bool, message: &str| {
-                let outcome = if is_failed { failed(message) } else { Outcome::Passed };
-                target.add(spec.to_owned(), outcome);
+            let mut tests = Vec::new();
+            let mut add = |name: &str, is_failed: bool, message: &str| {
+                tests.push(if is_failed {
+                    failed(name, message)
+                } else {
+                    spec(name, Outcome::Passed)
+                });
             };
             let is_last_night = night == 2;
             let timeout_message =
@@ -43,19 +60,21 @@ pub(crate) fn run(night: i64) -> Run {
             add("[sig-apps] Odd", index == 0 || index == 8, "odd");
             add("[sig-apps] Wavering", night == 1 && index == 3, "once");
             add("[sig-apps] Passes", false, "");
-            if cni == "cilium" {
-                add("[sig-network] Only with Cilium", false, "");
-            } else {
-                let skipped = Outcome::Skipped;
-                target.add("[sig-network] Only with Cilium".to_owned(), skipped);
-            }
-            targets.push(target);
+            tests.push(spec(
+                "[sig-network] Only with Cilium",
+                if cni == "cilium" { Outcome::Passed } else { Outcome::SKIPPED },
+            ));
+            targets.push(target_with(
+                &format!("{cni}-{mode}"),
+                &[("cni", cni), ("kube-proxy", mode)],
+                tests,
+            ));
         }
     }
-    Run { id: format!("night-{night}"), started: night, targets }
+    run(&format!("night-{night}"), night, targets)
 }
 
 /// Compares the last nightly run, with the two before it as history.
 pub(crate) fn nightly() -> Comparison {
-    compare(&[run(2)], &[run(0), run(1)], None).unwrap()
+    compare(&[night(2)], &[night(0), night(1)], None).unwrap()
 }

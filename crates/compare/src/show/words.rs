@@ -3,12 +3,9 @@
 
 use multibeam_text::count;
 
-use crate::compare::{Comparison, FailingSpec, FailureGroup, TargetHistory, UnstableSpec};
+use crate::compare::{Comparison, FailureGroup, TargetHistory};
 use crate::explain::{Condition, Explanation};
 use crate::history::FailureTrend;
-
-/// An explanation is called weak if its probability of being a coincidence is higher than this.
-const WEAK_THRESHOLD: f64 = 0.1;
 
 /// The explanation of a group of failures, in words.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -79,7 +76,7 @@ pub fn describe_explanation(group: &FailureGroup) -> Sentences {
             ),
             against: Vec::new(),
         },
-        Explanation::Separated { condition: best_condition, also: alternatives, coincidence } => {
+        Explanation::Separated { condition: best_condition, also: alternatives, .. } => {
             let best_condition = describe_condition(best_condition);
             let mut caveats = Vec::new();
             if !alternatives.is_empty() {
@@ -88,13 +85,7 @@ pub fn describe_explanation(group: &FailureGroup) -> Sentences {
                 let explain = if alternatives.len() == 1 { "explains" } else { "explain" };
                 caveats.push(format!("{} {explain} it equally well", list(&alternatives)));
             }
-            if let Some(share) = coincidence.filter(|share| *share > WEAK_THRESHOLD) {
-                caveats.push(format!(
-                    "weak: conditions this short can explain {:.0}% of all sets of {failing} out of {}",
-                    share * 100.0,
-                    count(failing + passing, "target")
-                ));
-            }
+
             let support = format!(
                 "fails in {} with {best_condition}, {}",
                 all_or_only(failing, "target"),
@@ -147,17 +138,8 @@ fn all_or_only(number: usize, noun: &str) -> String {
     if number == 1 { format!("the only {noun}") } else { format!("all {}", count(number, noun)) }
 }
 
-/// Describes how a spec's failures compare with earlier runs, with one phrase per trend. Empty without earlier runs.
-pub fn describe_history(spec: &FailingSpec) -> Vec<String> {
-    describe_trends(&spec.history)
-}
-
-/// Describes the earlier results of a spec that passes now, with one phrase per trend.
-pub(super) fn unstable_history(spec: &UnstableSpec) -> Vec<String> {
-    describe_trends(&spec.history)
-}
-
-fn describe_trends(history: &[TargetHistory]) -> Vec<String> {
+/// Describes how a spec's results compare with earlier runs, with one phrase per trend.
+pub fn describe_trends(history: &[TargetHistory]) -> Vec<String> {
     let mut trends: Vec<(&FailureTrend, Vec<String>)> = Vec::new();
     for entry in history {
         match trends.iter_mut().find(|(trend, _)| *trend == &entry.steadiness) {

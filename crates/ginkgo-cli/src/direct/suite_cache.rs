@@ -5,10 +5,10 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::render::MemorySource;
-use multibeam_html_report::foreign;
-use multibeam_html_report::input::Run;
+use multibeam_html_report::input::ReportInput;
 use multibeam_html_report::page::render_standalone;
 use multibeam_model::outcome::Verdict;
+use multibeam_reader::Run;
 use multibeam_run_format::layout::HTML_REPORT;
 use multibeam_support::clock;
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
@@ -61,7 +61,7 @@ impl<'a> SuiteCache<'a> {
 
     /// Writes the HTML report from a Ginkgo report file, and returns its verdict.
     pub(super) fn write_html_from_file(&self, report: &Path) -> Result<Option<Verdict>, Error> {
-        self.write_html(foreign::read(report, clock::now())?.run)
+        self.write_html(multibeam_reader::read(report, clock::now())?.require_readable()?)
     }
 
     /// Writes the HTML report from a report in memory, and prints its path.
@@ -70,7 +70,7 @@ impl<'a> SuiteCache<'a> {
         report: &MemorySource,
         context: &GinkgoCliContext<'_>,
     ) {
-        let run = foreign::run_from_memory_report(report).or_fail(ErrorKind::Environment);
+        let run = multibeam_reader::read_from_memory("", report).or_fail(ErrorKind::Environment);
         match run.and_then(|run| self.write_html(run)) {
             Ok(_) => self.announce_html_report(context),
             Err(error) => context.notices.note(format_args!("the run has no HTML report: {error}")),
@@ -81,18 +81,20 @@ impl<'a> SuiteCache<'a> {
         context.announce_html_report(&self.html_report_path);
     }
 
-    fn write_html(&self, mut run: Run) -> Result<Option<Verdict>, Error> {
-        run.summary.run = run_name(self.suite.package);
-        for (summary, target) in run.summary.targets.iter_mut().zip(&mut run.targets) {
-            (summary.name, summary.clusters) = (run.summary.run.clone(), vec!["local".to_owned()]);
-            target.reported.outcomes.name.clone_from(&summary.name);
-        }
+    fn write_html(&self, mut results: Run) -> Result<Option<Verdict>, Error> {
+        let name = run_name(self.suite.package);
+        results.targets.iter_mut().for_each(|target| target.name.clone_from(&name));
+        let mut run = ReportInput::without_summary(&name, results);
+        run.summary
+            .targets
+            .iter_mut()
+            .for_each(|target| target.clusters = vec!["local".to_owned()]);
         // Prune old runs only on the first write. A run may write its report twice.
         if !self.html_report_path.exists() {
             remove_old_runs(&self.directory, |_| true);
         }
         write_creating_dirs(&self.html_report_path, |out| {
-            Ok(out.write_all(self.filter.redact_html(render_standalone(&run, &[])).as_bytes())?)
+            Ok(out.write_all(self.filter.redact_html(render_standalone(&run)).as_bytes())?)
         })?;
         Ok(run.summary.verdict)
     }

@@ -249,3 +249,11 @@ fn print_source<W: Write>(
     }
     Ok(())
 }
+
+/// A progress report as plain text, without its writer output.
+pub(crate) fn plain_text(report: &ProgressReport) -> String {
+    let mut out = Printer::new(Vec::new());
+    // Writing to memory cannot fail.
+    let _ = print(&mut out, 0, false, report);
+    String::from_utf8_lossy(&out.into_inner()).into_owned()
+}

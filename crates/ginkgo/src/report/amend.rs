@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 
-use super::{ReportError, SpecReport};
+use super::ReportError;
 
 /// Ginkgo's message for any signal.
 const SIGNAL_MESSAGE: &str = "Interrupted by User";
 
 /// The name of the hidden report entries that say where else a spec has failed.
-const FURTHER_FAILURE_ENTRY: &str = "multibeam.dev/further-failure";
+pub(super) const FURTHER_FAILURE_ENTRY: &str = "multibeam.dev/further-failure";
 
 /// The keys of a JSON object. The values that are not changed keep their text.
 type Fields = BTreeMap<String, Box<RawValue>>;
@@ -97,15 +97,10 @@ pub fn with_further_failure(
     })
 }
 
-/// The session offsets that [`with_further_failure`] has added to a report.
-pub fn further_failure_offsets(report: &SpecReport) -> impl Iterator<Item = i64> {
-    let entries = report.report_entries.iter().filter(|entry| entry.name == FURTHER_FAILURE_ENTRY);
-    entries.filter_map(|entry| entry.value.as_json.parse().ok())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::report::spec::SpecReport;
 
     #[test]
     fn the_cause_of_an_interrupt_replaces_only_ginkgos_own_words() {
@@ -132,6 +127,8 @@ mod tests {
             Vec::from_iter(report.additional_failures.iter().map(|added| &added.failure.message)),
             ["In another attempt, on cluster east: b", "In another attempt, on cluster west: c"]
         );
-        assert_eq!(Vec::from_iter(further_failure_offsets(&report)), [1, -2]);
+        let offsets =
+            Vec::from_iter(report.attempts().iter().map(|attempt| attempt.session_offset));
+        assert_eq!(offsets, [Some(1), Some(-2), None]);
     }
 }

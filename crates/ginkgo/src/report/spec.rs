@@ -247,12 +247,6 @@ impl Failure {
     pub fn is_zero(&self) -> bool {
         self.message.is_empty() && self.location.is_zero()
     }
-
-    /// The message, followed by the panic value, which Ginkgo stores separately.
-    pub fn message_with_panic(&self) -> String {
-        let parts = [&self.message, &self.forwarded_panic].map(|part| part.trim_end());
-        Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join("\n")
-    }
 }
 
 impl ProgressReport {

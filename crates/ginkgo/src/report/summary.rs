@@ -1,5 +1,6 @@
 //! A summary of a Ginkgo spec report, small enough to keep in memory for every spec.
 
+use crate::spec::match_text;
 use serde::Deserialize;
 
 use super::{GoTime, Location, NodeType, ReportError};
@@ -89,6 +90,16 @@ impl SpecSummary {
     /// The full text in the reports of this Ginkgo version.
     pub fn full_text(&self, ginkgo: Version) -> String {
         full_text(&self.container_texts, &self.leaf_text, ginkgo)
+    }
+
+    /// The name in a form that does not depend on the Ginkgo version. That of a suite node starts with its type in
+    /// brackets.
+    pub fn name(&self) -> String {
+        let text = match_text(&self.container_texts, &self.leaf_text);
+        match self.leaf_node_type {
+            NodeType::It => text,
+            node => format!("[{node}] {text}").trim_end().to_owned(),
+        }
     }
 
     /// Whether the spec was not selected to run: it is `pending`, or `skipped` without a message. A spec that calls

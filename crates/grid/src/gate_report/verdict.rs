@@ -1,5 +1,7 @@
 //! Decides whether `multibeam grid --gate` passes, and collects the reasons if it does not.
 
+use crate::show::words::with_causes;
+use multibeam_html::document::Phrase;
 use std::collections::BTreeMap;
 
 use multibeam_compare::show::gaps::describe_stop_cause;
@@ -25,11 +27,9 @@ impl GateReport {
             failing.entry(&target.name).or_default().push(test.test.clone());
         }
         let mut blockers = Vec::from_iter(failing.into_iter().map(|(target, tests)| {
-            let message = format!(
-                "{} {} consistently",
-                count(tests.len(), "test"),
-                plural(tests.len(), "fails", "fail")
-            );
+            let verb = plural(tests.len(), "fails", "fail");
+            let message =
+                format!("{} {verb}{}", count(tests.len(), "test"), self.digest.consistently());
             GateBlocker::failed(target, message, FIX_TESTS_HINT, tests)
         }));
         for group in self.coverage_losses() {
@@ -54,6 +54,18 @@ impl GateReport {
             BTreeMap::from_iter(unknown.map(|blocker| (blocker.target.clone(), blocker)))
                 .into_values(),
         );
+        for blocker in &mut blockers {
+            let is_broken = self
+                .digest
+                .targets
+                .iter()
+                .any(|target| target.is_broken && target.name == blocker.target);
+            let groups = self.digest.causes.iter().filter(|group| {
+                (is_broken || !blocker.tests.is_empty()) && group.targets.contains(&blocker.target)
+            });
+            blocker.message =
+                with_causes(Phrase::quoted(&blocker.message), groups, &blocker.tests).text();
+        }
         if self.has_several_names {
             blockers.iter_mut().for_each(|blocker| blocker.hint.push_str(SEVERAL_NAMES_HINT));
         }

@@ -79,7 +79,9 @@ impl TestClassifier<'_> {
                 CellOutcome::Failed => TestObservation::Result(CountedResult::Failed),
                 CellOutcome::Skipped | CellOutcome::Interrupted => TestObservation::Skipped,
                 CellOutcome::Nothing if is_listed => TestObservation::Skipped,
-                CellOutcome::Nothing if matches!(run.state, RunState::Good | RunState::Failed) => {
+                CellOutcome::Nothing
+                    if matches!(run.state, RunState::Good | RunState::Flaky | RunState::Failed) =>
+                {
                     TestObservation::Absent
                 }
                 CellOutcome::Nothing => TestObservation::Unknown,

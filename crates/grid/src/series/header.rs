@@ -20,6 +20,8 @@ const MIN_RESULTS_FOR_BROKEN: usize = 10;
 pub struct ColumnHeader<'a> {
     /// The run's metadata. If the series merges several targets by label, this is the metadata of the first target.
     pub column: &'a Column,
+    /// The columns of all its targets.
+    pub(crate) entries: Vec<&'a ColumnResults>,
     /// The run's overall state.
     pub state: RunState,
     /// How many tests passed.
@@ -35,7 +37,9 @@ pub enum RunState {
     Running,
     /// Nothing failed, except for known failures, and nothing is missing.
     Good,
-    /// Tests failed, or passed only after failed attempts.
+    /// Tests passed only after failed attempts, and none failed.
+    Flaky,
+    /// Tests failed.
     Failed,
     /// Results are missing, or the run failed outside its tests; the string says which. The results that exist still
     /// count.
@@ -62,7 +66,7 @@ impl RunState {
     pub fn reason(&self) -> Option<&str> {
         match self {
             Self::Incomplete(reason) | Self::Broken(reason) => Some(reason),
-            Self::Running | Self::Good | Self::Failed => None,
+            Self::Running | Self::Good | Self::Flaky | Self::Failed => None,
         }
     }
 }
@@ -103,9 +107,9 @@ fn column_header<'a>(
 ) -> Option<ColumnHeader<'a>> {
     let column = &run.first()?.column;
     let rows_with = |outcome| rows.iter().filter(move |row| row.outcome_at(index) == outcome);
-    let [passed, retried, failed] =
-        [CellOutcome::Passed, CellOutcome::Retried, CellOutcome::Failed]
-            .map(|outcome| rows_with(outcome).count());
+    let [passed, retried] = [CellOutcome::Passed, CellOutcome::Retried]
+        .map(|outcome| rows_with(outcome).filter(|row| !row.is_suite_node).count());
+    let failed = rows_with(CellOutcome::Failed).count();
     let [known_failures, unexpected_failures] = [true, false].map(|is_known| {
         rows_with(CellOutcome::Failed)
             .filter(|row| !row.is_suite_node && row.is_excused_at(index) == is_known)
@@ -147,13 +151,12 @@ fn column_header<'a>(
         && !statuses().all(|status| *status == ColumnStatus::Passed)
     {
         RunState::Incomplete(format!("it has only {tests} of {usual_size} tests"))
-    } else if rows
-        .iter()
-        .any(|row| !row.is_excused_at(index) && row.outcome_at(index) > CellOutcome::Passed)
-    {
+    } else if unexpected_failures > 0 {
         RunState::Failed
+    } else if rows_with(CellOutcome::Retried).any(|row| !row.is_excused_at(index)) {
+        RunState::Flaky
     } else {
         RunState::Good
     };
-    Some(ColumnHeader { column, state, passed: passed + retried, failed })
+    Some(ColumnHeader { column, entries: run.to_vec(), state, passed: passed + retried, failed })
 }

@@ -25,9 +25,14 @@ impl GateReport {
             for (target, test) in tests.into_iter().take(MAX_ANNOTATIONS) {
                 let title = escape_property(&escape_unprintable(&format!(
                     "{}: {}",
-                    target.name, test.test
+                    target.name,
+                    test.title()
                 )));
-                let text = format!("{}\n{}", words::describe_test(test), test.message);
+                let text = format!(
+                    "{}\n{}",
+                    words::describe_test(test),
+                    words::describe_failure(test.cause.as_ref(), &test.message)
+                );
                 let _ = writeln!(
                     out,
                     "::{level} title={title}::{}",

@@ -4,22 +4,24 @@
 mod rows;
 mod urls;
 
+use super::document::document;
+use crate::new_failures::NewFailureGroup;
+use multibeam_compare::FailingSpec;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use multibeam_compare::show::gaps;
 use multibeam_html::{
-    Column as Heading, Markup, Page, State as CellState, badge, card, code_block, collapsible,
-    filter_input, html, short_duration, sparkline, state_cell, table, verdict_banner,
+    Column as Heading, Markup, Page, State as CellState, badge, collapsible, filter_input, html,
+    short_duration, sparkline, state_cell, table,
 };
 use multibeam_model::spec_text::sig;
-use multibeam_text::{count, escape_unprintable, join_with_and, to_sentence};
+use multibeam_text::{count, escape_unprintable};
 pub use urls::relative_url;
 
 use super::words;
 use super::words::format_date_time;
-use crate::digest::{NewFailureGroup, TargetDigest, TestClassification, Verdict};
-use crate::gate::GateBlocker;
+use crate::digest::{TargetDigest, TestClassification, Verdict};
 use crate::gate_report::GateReport;
 use crate::grid::Grid;
 use crate::results::{CellOutcome, Column};
@@ -31,29 +33,17 @@ const SCRIPT: &str = include_str!("html/order.js");
 /// How many runs are shown, the newest first.
 const MAX_RUNS: usize = 200;
 
-/// How many tests of a [`NewFailureGroup`] are shown before the rest are collapsed.
-const MAX_VISIBLE_TESTS: usize = 5;
-
-/// How many reasons for the verdict are shown before the rest are collapsed.
-const MAX_VISIBLE_REASONS: usize = 3;
-
 const SPARKLINE_POINTS: usize = 60;
 
 /// Tests that never failed get shorter sparklines, because there are many of them.
 const SHORT_SPARKLINE_POINTS: usize = 15;
 
-/// Returns the URL of a run's HTML report or, given a test name, of that test in the report.
-pub type ReportUrlLookup<'a> = &'a dyn Fn(&Column, Option<&str>) -> Option<String>;
+/// Returns the URL of a run's HTML report.
+pub type ReportUrlLookup<'a> = &'a dyn Fn(&Column) -> Option<String>;
 
 impl GateReport {
     /// Renders the grid as a self-contained HTML page.
     pub fn render_html(&self, grid: &Grid<'_>, link: ReportUrlLookup<'_>) -> String {
-        let digest = &self.digest;
-        let state = match digest.verdict {
-            Verdict::Passed => CellState::Passed,
-            Verdict::Failed => CellState::Failed,
-            Verdict::Unknown => CellState::Lost,
-        };
         let runs = grid.series.iter().flat_map(|series| &series.runs).map(|run| &run.column.run);
         let runs: BTreeSet<&String> = runs.collect();
         let scope = format!(
@@ -62,19 +52,9 @@ impl GateReport {
             count(grid.series.len(), "target"),
             format_date_time(grid.now)
         );
-        let introduction = html! {
-            (verdict_banner(state, &to_sentence(&self.verdict_sentence())))
-            (blocker_list(&self.blockers))
-            p { (scope) }
-        };
-        // The cards for specs that stopped running go right after the first failure group, so that many failure groups
-        // cannot push them far down the page.
-        let (first, others) = digest.causes.split_at(digest.causes.len().min(1));
-        let cards = html! {
-            (failure_group_cards(grid, first, 1, link))
-            (gaps::stopped_spec_cards(&self.gaps, true))
-            (failure_group_cards(grid, others, 2, link))
-        };
+        let introduction = html! { (document(self.verdict()).markup()) p { (scope) } };
+        let cards =
+            document(self.news(&|group, spec| failure_url(grid, group, spec, link))).markup();
         Page::new("Test history")
             .wide()
             .style(STYLE)
@@ -87,58 +67,13 @@ impl GateReport {
                 html! { @if !cards.0.is_empty() { div.news { (cards) } } },
             )
             .section("targets", "Targets", targets_table(grid, self, link))
-            .section("gaps", "Other specs that do not run", gaps::informational_gaps(&self.gaps))
+            .section(
+                "gaps",
+                "Other specs that do not run",
+                document(gaps::other_gaps(&self.gaps)).markup(),
+            )
             .section("legend", "How to read this", legend(grid))
             .render()
-    }
-}
-
-fn blocker_list(blockers: &[GateBlocker]) -> Markup {
-    let items = |subset: &[GateBlocker]| {
-        html! {
-            ul.reasons {
-                @for blocker in subset { li { strong { (escape_unprintable(&blocker.target)) } ": " (escape_unprintable(&blocker.message)) ". " span.muted { (to_sentence(&blocker.hint)) } } }
-            }
-        }
-    };
-    let (shown, rest) = blockers.split_at(blockers.len().min(MAX_VISIBLE_REASONS));
-    html! {
-        @if !shown.is_empty() { (items(shown)) }
-        @if !rest.is_empty() { (collapsible(&count(rest.len(), "more reason"), &items(rest))) }
-    }
-}
-
-/// A card for each group of tests that started failing together. `steady` groups fail consistently; the others may
-/// still turn out to be flaky.
-fn failure_group_cards(
-    grid: &Grid<'_>,
-    causes: &[NewFailureGroup],
-    first_number: usize,
-    link: ReportUrlLookup<'_>,
-) -> Markup {
-    html! {
-        @for (cause, number) in causes.iter().zip(first_number..) {
-            @let frequency = if cause.steady { "consistently" } else { "for the first time" };
-            @let fails = if cause.tests.len() == 1 { "fails" } else { "fail" };
-            @let summary = format!("{} {fails} {frequency}", count(cause.tests.len(), "test"));
-            @let heading = match &cause.explanation {
-                Some(explanation) => format!("{summary}: {explanation}"),
-                None => summary,
-            };
-            @let state = if cause.steady { CellState::Failed } else { CellState::Flaky };
-            (card(&format!("cause-{number}"), state, &heading, &html! {
-                @if let Some(support) = &cause.support {
-                    p { (escape_unprintable(&to_sentence(support))) " Failing: " (escape_unprintable(&join_with_and(&cause.targets))) "." }
-                }
-                @let items = |tests: &[String]| html! {
-                    ul { @for test in tests { li { a href=[failure_url(grid, cause, test, link)] { (escape_unprintable(test)) } } } }
-                };
-                @let (shown, rest) = cause.tests.split_at(cause.tests.len().min(MAX_VISIBLE_TESTS));
-                (items(shown))
-                @if !rest.is_empty() { (collapsible(&count(rest.len(), "more test"), &items(rest))) }
-                @if !cause.message.is_empty() { (code_block("Example message", &cause.message)) }
-            }))
-        }
     }
 }
 
@@ -147,21 +82,30 @@ fn failure_group_cards(
 fn failure_url(
     grid: &Grid<'_>,
     group: &NewFailureGroup,
-    test: &str,
+    spec: &FailingSpec,
     link: ReportUrlLookup<'_>,
 ) -> Option<String> {
     let mut failing =
         grid.series.iter().enumerate().filter(|(_, series)| group.targets.contains(&series.name));
     failing.find_map(|(index, series)| {
-        let (run, row) = (series.newest_finished_index()?, row_index(series, test)?);
-        let url =
-            || link(series.runs[run].column, Some(test)).unwrap_or(format!("#test-{index}-{row}"));
-        (series.tests[row].outcome_at(run) == CellOutcome::Failed).then(url)
+        let (run, (number, row)) =
+            (series.newest_finished_index()?, series.row((&spec.spec, spec.occurrence))?);
+        let url = || {
+            test_url(row, run, &series.runs[run], link).unwrap_or(format!("#test-{index}-{number}"))
+        };
+        (row.outcome_at(run) == CellOutcome::Failed).then(url)
     })
 }
 
-fn row_index(series: &Series<'_>, test: &str) -> Option<usize> {
-    series.tests.binary_search_by(|row| row.name.cmp(test)).ok()
+/// The URL of a test's failed attempt in the report of a run.
+fn test_url<'a>(
+    row: &Row<'a>,
+    run: usize,
+    header: &ColumnHeader<'a>,
+    link: ReportUrlLookup<'_>,
+) -> Option<String> {
+    let (column, anchor) = row.place_in_report(run, header)?;
+    Some(format!("{}#{anchor}", link(column)?))
 }
 
 fn targets_table(grid: &Grid<'_>, report: &GateReport, link: ReportUrlLookup<'_>) -> Markup {
@@ -192,7 +136,7 @@ fn target_row(
     let stopped_spec_count = report.lost_spec_count(&series.name);
     let run = |index: Option<usize>| match index.map(|index| series.runs[index].column) {
         Some(column) => html! {
-            @match link(column, None) {
+            @match link(column) {
                 Some(url) => a href=(url) { (escape_unprintable(&column.run)) },
                 None => (escape_unprintable(&column.run)),
             }
@@ -215,7 +159,7 @@ fn target_row(
                 @if stopped_spec_count > 0 { " " (badge(CellState::Interrupted, &format!("{stopped_spec_count} stopped"))) }
             }
             td.number { (series.good_run_count()) " of " (series.ended_run_count()) }
-            td.run { (run(series.newest_finished_index())) @if let Some(reason) = &digest.unclear { br; (escape_unprintable(reason)) } }
+            td.run { (run(series.newest_finished_index())) @if let Some(reason) = &digest.unclear { br; (escape_unprintable(reason)) } @if let Some(rerun) = &digest.rerun { br; (escape_unprintable(&words::describe_rerun(rerun))) } }
             td.run { (run(series.last_good)) }
             td { @for change in &digest.changes { (escape_unprintable(&words::describe_change(change))) br; } }
             td.number { (duration_sparkline(series.runs.iter().map(|run| run.column.seconds))) }

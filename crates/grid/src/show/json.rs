@@ -1,12 +1,12 @@
 //! Writes the grid, which is the history of tests over many runs, as JSON.
 
+use multibeam_run_format::cause::Cause;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::show::json_with_gaps;
 use serde::Serialize;
 
 use crate::TrendThresholds;
-use crate::digest::Digest;
 use crate::gate::GateBlocker;
 use crate::gate_report::GateReport;
 use crate::grid::Grid;
@@ -52,6 +52,7 @@ struct ColumnJson<'a> {
 #[serde(rename_all = "camelCase")]
 struct TestJson<'a> {
     test: &'a str,
+    occurrence: u32,
     state: &'static str,
     #[serde(rename = "known")]
     is_known_failure: bool,
@@ -62,14 +63,12 @@ struct TestJson<'a> {
     counted: usize,
     /// The failure messages, by run.
     messages: BTreeMap<&'a str, &'a str>,
-}
-
-/// The whole grid, one field per line.
-///
-/// # Panics
-/// Never: all keys of all maps are text.
-pub fn grid(grid: &Grid<'_>) -> String {
-    pretty(&document(grid))
+    /// The messages of the failed attempts before a pass, by run.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    retry_messages: BTreeMap<&'a str, &'a str>,
+    /// The known causes of both, by run.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    causes: BTreeMap<&'a str, &'a Cause>,
 }
 
 impl GateReport {
@@ -110,18 +109,6 @@ fn document<'a>(grid: &'a Grid<'a>) -> GridJson<'a> {
     }
 }
 
-/// The digest, one field per line.
-///
-/// # Panics
-/// Never: all keys of all maps are text.
-pub fn digest(digest: &Digest) -> String {
-    pretty(digest)
-}
-
-fn pretty(value: &impl Serialize) -> String {
-    serde_json::to_string_pretty(value).expect("all keys are text") + "\n"
-}
-
 fn series<'a>(series: &'a Series<'a>) -> SeriesJson<'a> {
     SeriesJson {
         name: &series.name,
@@ -137,6 +124,7 @@ fn run<'a>(header: &'a ColumnHeader<'a>) -> ColumnJson<'a> {
     let (state, reason) = match &header.state {
         RunState::Running => ("running", None),
         RunState::Good => ("good", None),
+        RunState::Flaky => ("flaky", None),
         RunState::Failed => ("failed", None),
         RunState::Incomplete(reason) if header.ended_failed() => ("failed", Some(reason.as_str())),
         RunState::Incomplete(reason) => ("incomplete", Some(reason.as_str())),
@@ -156,12 +144,14 @@ fn run<'a>(header: &'a ColumnHeader<'a>) -> ColumnJson<'a> {
 /// Converts a test's row. `steady` means consistently failing, `mended` means fixed, and `gone` means that the test has
 /// no result in recent runs.
 fn test<'a>(series: &'a Series<'a>, row: &'a Row<'a>) -> TestJson<'a> {
-    let failed =
-        (0..series.runs.len()).filter(|index| row.outcome_at(*index) == CellOutcome::Failed);
-    let message =
-        |index: usize| Some((series.runs[index].column.run.as_str(), row.message(index)?));
+    let runs = || series.runs.iter().map(|header| header.column.run.as_str()).enumerate();
+    let messages = |outcome| {
+        let runs = runs().filter(|(index, _)| row.outcome_at(*index) == outcome);
+        runs.filter_map(|(index, run)| Some((run, row.message(index)?))).collect()
+    };
     TestJson {
         test: row.name,
+        occurrence: row.occurrence,
         state: match row.state {
             State::Steady { .. } => "steady",
             State::New { .. } => "new",
@@ -175,6 +165,8 @@ fn test<'a>(series: &'a Series<'a>, row: &'a Row<'a>) -> TestJson<'a> {
         results: row.outcomes().map(CellOutcome::letter).collect(),
         flakes: row.flakes,
         counted: row.results,
-        messages: failed.filter_map(message).collect(),
+        messages: messages(CellOutcome::Failed),
+        retry_messages: messages(CellOutcome::Retried),
+        causes: runs().filter_map(|(index, run)| Some((run, row.cause(index)?))).collect(),
     }
 }

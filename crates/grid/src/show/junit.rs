@@ -27,7 +27,7 @@ impl GateReport {
                 series,
                 target_digest,
                 affects_verdict,
-                &old_failures.map(|(_, test)| test.test.as_str()).collect(),
+                &old_failures.map(|(_, test)| test.id()).collect(),
             );
             let stopped_specs =
                 self.coverage_losses().filter(|group| group.targets.contains(&series.name));
@@ -86,7 +86,7 @@ fn cases(
     series: &Series<'_>,
     target_digest: &TargetDigest,
     affects_verdict: bool,
-    old_failures: &BTreeSet<&str>,
+    old_failures: &BTreeSet<(&str, u32)>,
 ) -> Vec<Case> {
     let case = |name: &str, seconds: Option<f32>, outcome, description: Option<(String, &str)>| {
         let (message, text) = match (description, outcome) {
@@ -105,21 +105,29 @@ fn cases(
     });
     let tests = series.tests.iter().filter_map(|row| {
         let newest = series.newest_finished_index()?;
-        let entry = target_digest.tests.iter().find(|entry| entry.test == row.name);
+        let entry = target_digest.tests.iter().find(|entry| entry.id() == row.id());
         let outcome = match row.outcome_at(newest) {
             _ if !target_digest.stale
                 && entry.is_some_and(|entry| entry.kind == TestClassification::Failing) =>
             {
                 Outcome::Failed
             }
-            _ if old_failures.contains(row.name) => Outcome::Failed,
+            _ if old_failures.contains(&row.id()) => Outcome::Failed,
             CellOutcome::Nothing => return None,
             result if result < CellOutcome::Passed || target_digest.unclear.is_some() => {
                 Outcome::Skipped
             }
             _ => Outcome::Passed,
         };
-        let description = entry.map(|entry| (words::describe_test(entry), entry.message.as_str()));
+        let failure = match entry {
+            Some(entry) if row.message(newest).is_none() => {
+                Some((entry.cause.as_ref(), entry.message.as_str()))
+            }
+            _ => row.message(newest).map(|message| (row.cause(newest), message)),
+        };
+        let text = failure.map(|(cause, message)| words::describe_failure(cause, message));
+        let description =
+            text.as_deref().map(|text| (entry.map(words::describe_test).unwrap_or_default(), text));
         Some(case(row.name, row.seconds(newest), outcome, description))
     });
     run_case.into_iter().chain(tests).collect()

@@ -1,6 +1,10 @@
 //! The wording of test states and of the CI gate's verdicts, shared by all output formats of the test history
 //! (`multibeam grid`).
 
+use crate::digest::RerunDigest;
+use crate::new_failures::NewFailureGroup;
+use multibeam_html::document::Phrase;
+use multibeam_run_format::cause::Cause;
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -19,52 +23,104 @@ pub fn format_date_time(nanos: i64) -> String {
     time.strftime("%Y-%m-%d %H:%M").to_string()
 }
 
-/// The verdict as a sentence without a period, based only on the digest: the summary of each target's newest runs.
-pub fn verdict(digest: &Digest) -> String {
+/// The verdict, based only on the digest: the summary of each target's newest runs.
+pub(crate) fn verdict(digest: &Digest) -> Phrase {
     let failing = digest.tests(TestClassification::Failing);
-    let mut tests: Vec<&str> = failing.map(|(_, entry)| entry.test.as_str()).collect();
-    tests.sort_unstable();
-    tests.dedup();
-    match (digest.verdict, tests.len()) {
-        (Verdict::Failed, 1) => "1 test has started failing consistently".to_owned(),
-        (Verdict::Failed, tests) => format!("{tests} tests have started failing consistently"),
-        (Verdict::Passed, _) => "no test has started failing consistently".to_owned(),
+    let tests = BTreeSet::from_iter(failing.map(|(_, entry)| entry.id()));
+    let consistently = digest.consistently();
+    Phrase::words(match (digest.verdict, tests.len()) {
+        (Verdict::Failed, 1) => format!("1 test has started failing{consistently}"),
+        (Verdict::Failed, tests) => format!("{tests} tests have started failing{consistently}"),
+        (Verdict::Passed, _) => format!("no test has started failing{consistently}"),
         (Verdict::Unknown, _) => {
-            let explanation = digest.verdict_targets().find_map(|target| {
-                let reason = target.unclear.as_ref()?;
-                Some(format!("{}: {reason}", target.name))
-            });
-            let explanation = explanation.unwrap_or_else(|| "there are no results".to_owned());
-            format!("the newest runs are inconclusive ({explanation})")
+            let reason = digest
+                .verdict_targets()
+                .find_map(|target| Some(format!("{}: {}", target.name, target.unclear.as_ref()?)));
+            return inconclusive(reason.unwrap_or_else(|| "there are no results".to_owned()));
         }
+    })
+}
+
+fn inconclusive(reason: String) -> Phrase {
+    Phrase::words("the newest runs are inconclusive (").quote(reason).and(")")
+}
+
+impl Digest {
+    /// The word for failures that fail the gate, with a space before it. It is empty if one failure is enough.
+    pub(crate) fn consistently(&self) -> &'static str {
+        if self.failure_threshold > 1 { " consistently" } else { "" }
     }
 }
 
+/// Ends a sentence about some tests with the known causes among them: `; cause: DNS does not answer`. A cause that only
+/// some of them have gets its count. Without `tests`, the sentence is about all tests of the groups.
+pub(crate) fn with_causes<'a>(
+    sentence: Phrase,
+    groups: impl Iterator<Item = &'a NewFailureGroup>,
+    tests: &[String],
+) -> Phrase {
+    let titles = Vec::from_iter(groups.filter_map(|group| {
+        let title = &group.cause.as_ref()?.title;
+        match group.tests.iter().filter(|test| tests.is_empty() || tests.contains(test)).count() {
+            0 => None,
+            number if number == tests.len() => Some(title.clone()),
+            number => Some(format!("{title} ({})", count(number, "test"))),
+        }
+    }));
+    if titles.is_empty() {
+        return sentence;
+    }
+    sentence
+        .and(format!("; {}: ", plural(titles.len(), "cause", "causes")))
+        .quote(titles.join("; "))
+}
+
+/// The cause of a failure with its proof and advice, and then its message.
+pub(crate) fn describe_failure(cause: Option<&Cause>, message: &str) -> String {
+    let Some(cause) = cause else { return message.to_owned() };
+    let proof = String::from_iter(cause.proof.iter().map(|line| format!("proof: {line}\n")));
+    format!("cause: {}\n{proof}what to do: {}\n{message}", cause.headline(), cause.advice)
+}
+
+/// Describes the rerun of a target's failed specs.
+pub fn describe_rerun(RerunDigest { run, passed, failed, incomplete }: &RerunDigest) -> String {
+    let gap = if *incomplete { ", but it is incomplete" } else { "" };
+    format!(
+        "rerun {run}: {passed} passed, {failed} failed{gap}. Only a whole run changes the verdict"
+    )
+}
+
 impl GateReport {
-    /// The gate's verdict as a sentence without a period. Unlike [`verdict`], it includes what fails only a strict
-    /// gate: tests that have always failed, and specs that stopped running.
+    /// The gate's verdict as a sentence without a period.
     pub fn verdict_sentence(&self) -> String {
+        self.verdict_phrase().text()
+    }
+
+    /// Unlike [`verdict`], this includes what fails only a strict gate: tests that have always failed, and specs that
+    /// stopped running.
+    pub(crate) fn verdict_phrase(&self) -> Phrase {
         if self.is_strict() && self.digest.verdict == Verdict::Passed {
-            return "no test fails consistently or has stopped running, except for known ones"
-                .to_owned();
+            return Phrase::words(
+                "no test fails consistently or has stopped running, except for known ones",
+            );
         }
         if let Some(first) = self.blockers.first().filter(|first| first.verdict == Verdict::Unknown)
         {
-            return format!(
-                "the newest runs are inconclusive ({}: {})",
-                first.target, first.message
-            );
+            return inconclusive(format!("{}: {}", first.target, first.message));
         }
         let old_failure_count =
-            BTreeSet::from_iter(self.old_failures().into_iter().map(|(_, test)| &test.test)).len();
+            BTreeSet::from_iter(self.old_failures().into_iter().map(|(_, test)| test.id())).len();
         let stopped_specs =
             self.coverage_losses().flat_map(|group| &group.specs).map(|spec| &spec.spec);
         let stopped_specs = BTreeSet::from_iter(stopped_specs).len();
-        let includes_digest_verdict = old_failure_count + stopped_specs == 0
+        if old_failure_count + stopped_specs == 0 && self.digest.verdict != Verdict::Failed {
+            return verdict(&self.digest);
+        }
+        let has_new_failures = old_failure_count + stopped_specs == 0
             || self.digest.tests(TestClassification::Failing).next().is_some();
         let has = |number| plural(number, "has", "have");
         let parts = [
-            includes_digest_verdict.then(|| verdict(&self.digest)),
+            has_new_failures.then(|| verdict(&self.digest).text()),
             (old_failure_count > 0).then(|| {
                 format!(
                     "{} {} failed since the first run",
@@ -76,7 +132,11 @@ impl GateReport {
                 format!("{} {} stopped running", count(stopped_specs, "spec"), has(stopped_specs))
             }),
         ];
-        join_with_and(&Vec::from_iter(parts.into_iter().flatten()))
+        let failing = self.digest.tests(TestClassification::Failing).chain(self.old_failures());
+        let failing = BTreeSet::from_iter(failing.map(|(_, test)| test.id()));
+        let failing = Vec::from_iter(failing.into_iter().map(|(name, _)| name.to_owned()));
+        let sentence = Phrase::words(join_with_and(&Vec::from_iter(parts.into_iter().flatten())));
+        with_causes(sentence, self.digest.causes.iter().filter(|_| !failing.is_empty()), &failing)
     }
 }
 
@@ -94,7 +154,7 @@ pub(crate) fn describe_test(digest: &TestDigest) -> String {
             format!("failed {} since {since}, not before", format_times(digest.failures))
         }
         TestClassification::Flaky => {
-            format!("failed {} of {} times", digest.failures, digest.results)
+            format!("flaky: failed {} of {} times", digest.failures, digest.results)
         }
         TestClassification::Old => {
             format!("failed {}, since the first run", format_times(digest.failures))

@@ -1,10 +1,11 @@
 //! Tests that every output format of the gate agrees with its exit status.
 
-use crate::gate_report::GateReport;
 use multibeam_model::SpecState;
-use multibeam_reader::outcomes::{Outcome, Target};
+use multibeam_reader::{Outcome, Test, TestRole};
+use multibeam_run_format::cause::Cause;
+use std::sync::Arc;
 
-use super::{DAY, add_target, results_of, with_grid, with_queried_grid};
+use super::{DAY, add, add_target, results_of, with_gate_report, with_grid, with_queried_grid};
 use crate::digest::{TestClassification, Verdict};
 use crate::query::GridQuery;
 use crate::results::{Column, ColumnStatus, Results};
@@ -14,13 +15,10 @@ use crate::show::words;
 /// Checks the verdict, and the numbers of failures and errors in the outputs.
 #[track_caller]
 fn check(results: &Results, verdict: Verdict, failures: usize, errors: usize) {
-    with_grid(results, |grid, digest| {
-        let (junit, github) = (
-            GateReport::from(digest).render_junit(grid),
-            GateReport::from(digest).github_annotations(),
-        );
+    with_gate_report(results, "", |grid, report| {
+        let (junit, github) = (report.render_junit(grid), report.github_annotations());
         let counts = (junit.matches("<failure").count(), junit.matches("<error").count());
-        assert_eq!((digest.verdict, counts), (verdict, (failures, errors)), "{junit}");
+        assert_eq!((report.digest.verdict, counts), (verdict, (failures, errors)), "{junit}");
         assert_eq!(github.matches("::error").count(), failures + errors, "{github}");
     });
 }
@@ -31,7 +29,9 @@ fn a_target_that_is_no_longer_run_fails_nothing() {
     add_target(&mut results, "old", &[("a", "PFFF")]);
     check(&results, Verdict::Passed, 0, 0);
     add_target(&mut results, "u", &[("a", "PPPPPPPPPPPPP-")]);
-    with_grid(&results, |_, digest| assert!(words::verdict(digest).contains("(u: no test has")));
+    with_grid(&results, |_, digest| {
+        assert!(words::verdict(digest).text().contains("(u: no test has"))
+    });
 }
 
 #[test]
@@ -49,16 +49,12 @@ fn a_consistent_failure_counts_if_the_newest_run_left_the_test_out() {
 /// Two runs in which three tests pass, and a third one in which only these do.
 fn with_third_run(end: ColumnStatus, passed: &[&str], failed_node: Option<&str>) -> Results {
     let mut results = results_of(&[("a", "PP"), ("b", "PP"), ("c", "PP")]);
-    let mut target = Target::default();
-    for test in passed {
-        target.add((*test).to_owned(), Outcome::Passed);
-    }
-    if let Some(node) = failed_node {
-        let failed = Outcome::Failed { state: SpecState::Failed, message: String::new() };
-        target.add_suite_node(node.to_owned(), failed);
-    }
+    let mut tests = super::passed(passed);
+    tests.extend(failed_node.map(|node| {
+        Test::new(node.to_owned(), TestRole::Setup, Outcome::failure(SpecState::Failed))
+    }));
     let column = Column { target: "t".to_owned(), end, started: 3 * DAY, ..Column::default() };
-    results.add(column, &target);
+    add(&mut results, column, tests);
     results
 }
 
@@ -83,7 +79,7 @@ fn a_run_that_tested_too_little_or_failed_outside_of_its_tests_is_inconclusive()
         with_grid(&results, |grid, digest| {
             assert_eq!(grid.series[0].status, Status::Broken, "{reason}");
             assert_eq!(
-                words::verdict(digest),
+                words::verdict(digest).text(),
                 format!("the newest runs are inconclusive (t: {reason})")
             );
         });
@@ -151,7 +147,7 @@ fn an_unreadable_run_hides_no_consistent_failure() {
         let end =
             ColumnStatus::Incomplete(multibeam_reader::IncompleteReason::Unreadable.to_string());
         let column = Column { target: "t".to_owned(), end, started: 3 * DAY, ..Column::default() };
-        results.add(column, &Target::default());
+        add(&mut results, column, Vec::new());
         check(&results, verdict, failures, errors);
     }
 }
@@ -166,4 +162,38 @@ fn a_broken_run_without_a_name_counts_for_every_name() {
         results.retain_runs_named("nightly");
         assert_eq!(results.len(), kept);
     }
+}
+
+#[test]
+fn a_cause_is_only_named_for_the_failures_that_have_it() {
+    let reasons = |failures: usize, node: Option<&str>| {
+        let names = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
+        let mut results = results_of(&names.map(|name| (name, "PP")));
+        let cause = Arc::new(Cause { title: "DNS is down".to_owned(), ..Cause::default() });
+        let failed = |name: &str, role| {
+            Test::new(name.to_owned(), role, Outcome::failure(SpecState::Failed))
+        };
+        let mut tests = super::passed(&names[failures..]);
+        tests.extend(
+            names[..failures]
+                .iter()
+                .map(|name| failed(name, TestRole::Test).with_failure("no", Some(cause.clone()))),
+        );
+        tests.extend(node.map(|node| failed(node, TestRole::Setup)));
+        add(
+            &mut results,
+            Column { target: "t".to_owned(), started: 3 * DAY, ..Column::default() },
+            tests,
+        );
+        let mut reasons = Vec::new();
+        with_gate_report(&results, "", |_, report| {
+            reasons.extend(report.blockers.into_iter().map(|blocker| blocker.message))
+        });
+        reasons
+    };
+    assert_eq!(reasons(9, None), ["9 of 10 tests failed; cause: DNS is down (9 tests)"]);
+    assert_eq!(
+        reasons(1, Some("[AfterSuite]")),
+        ["it failed outside of its tests, in [AfterSuite]"]
+    );
 }

@@ -1,20 +1,7 @@
 //! Tests the strict gate, and how each output format reports specs that have stopped running.
 
-use super::{add_target, results_of};
-use crate::TrendThresholds;
+use super::{add_target, results_of, with_gate_report};
 use crate::digest::Verdict;
-use crate::gate_report::GateReport;
-use crate::grid::Grid;
-use crate::notes::KnownFailureNotes;
-use crate::query::GridQuery;
-use crate::results::Results;
-
-fn with_gate_report(results: &Results, notes: &str, check: impl FnOnce(&Grid<'_>, GateReport)) {
-    let now = results.columns().map(|column| column.started).max().unwrap();
-    let (query, notes) = (GridQuery::default(), KnownFailureNotes::read(notes, now).unwrap());
-    let grid = Grid::new(results, &query, &notes, TrendThresholds::default(), now);
-    check(&grid, GateReport::new(&grid, results, &query, &notes));
-}
 
 #[test]
 fn newly_skipped_specs_and_old_failures_fail_only_the_strict_gate() {
@@ -63,7 +50,7 @@ fn a_newly_skipped_spec_is_compared_with_the_last_run_that_ran_it() {
         let report = report.into_strict();
         assert_eq!(report.digest.targets[0].compared_with.as_deref(), Some("r2"));
         assert_eq!(report.verdict_sentence(), "1 spec has stopped running");
-        for text in [report.render_markdown(), report.render_html(grid, &|_, _| None)] {
+        for text in [report.render_markdown(), report.render_html(grid, &|_| None)] {
             assert!(
                 text.contains("ince r3, skipped itself") && text.contains("v1.36.0 → v1.36.1"),
                 "{text}"

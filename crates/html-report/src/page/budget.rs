@@ -5,7 +5,7 @@
 const MAX_REPORT_BYTES: usize = 4_700_000;
 
 /// The budget for all failure details together, if the rest of the report leaves that much.
-const MAX_DETAILS_BYTES: usize = 2 << 20;
+const MAX_DETAILS_BYTES: usize = 3 << 20;
 
 /// The fewest bytes that a failure with details gets. No log fits into less.
 const MIN_SHARE_BYTES: usize = 2 << 10;

@@ -1,5 +1,6 @@
 //! The section of the HTML report that says whether the results prove conformance.
 
+use multibeam_reader::{Outcome, TargetRun};
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_html::{Column, Markup, State, badge, html, table, verdict_banner};
@@ -8,7 +9,7 @@ use multibeam_text::{escape_unprintable, to_sentence};
 
 use super::FailureLinks;
 use super::formatting::{count, join_with_and, render_message};
-use crate::input::{Certificate, ConformanceAnswer, Problem, Run, Target};
+use crate::input::{Certificate, ConformanceAnswer, Problem, ReportInput};
 
 const RUN_NOT_ENDED_MESSAGE: &str = "Not yet. The run has not ended.";
 const UNDECIDABLE_MESSAGE: &str = "These results are not enough to decide.";
@@ -30,24 +31,31 @@ struct TargetCertification<'a> {
 }
 
 /// Whether certification is the purpose of the run, so that this section precedes the failures.
-pub(super) fn is_certification_run(run: &Run) -> bool {
+pub(super) fn is_certification_run(run: &ReportInput) -> bool {
     let summary = &run.summary;
     let is_requested =
         run.commands.is_some() && summary.requests_certification() && summary.rerun_of.is_none();
-    is_requested || run.targets.iter().any(ran_most_required_tests)
+    is_requested || run.results.targets.iter().zip(&run.certificates).any(ran_most_required_tests)
 }
 
 /// Whether more than half of the required tests ran. If their number is unknown, one test suffices.
-fn ran_most_required_tests(target: &Target) -> bool {
-    let specs = target.reported.outcomes.specs.iter();
-    let ran = specs
-        .filter(|(name, outcome)| name.contains(CONFORMANCE_TAG) && outcome.failed().is_some());
-    target.certificate.as_ref().is_some_and(|certificate| ran.count() * 2 > certificate.required)
+fn ran_most_required_tests((target, certificate): (&TargetRun, &Option<Certificate>)) -> bool {
+    certificate
+        .as_ref()
+        .is_some_and(|certificate| conformance_results(target).count() * 2 > certificate.required)
+}
+
+/// For each conformance test that ran, whether it failed.
+pub fn conformance_results(target: &TargetRun) -> impl Iterator<Item = bool> {
+    target
+        .specs()
+        .filter(|test| test.name.contains(CONFORMANCE_TAG))
+        .filter_map(|test| test.outcome.failed())
 }
 
 /// The answer in one line, for a run that is not meant for certification.
-pub(super) fn short_answer(run: &Run) -> Markup {
-    let answer = if run.targets.iter().all(|target| target.certificate.is_none()) {
+pub(super) fn short_answer(run: &ReportInput) -> Markup {
+    let answer = if run.certificates.iter().all(Option::is_none) {
         unverified_answer(run).1
     } else {
         "No. Only some of the required tests ran; `multibeam verify` lists the rest.".to_owned()
@@ -56,8 +64,12 @@ pub(super) fn short_answer(run: &Run) -> Markup {
 }
 
 /// The details for [`short_answer`].
-pub(super) fn short_section(run: &Run, links: &FailureLinks<'_>) -> Markup {
-    let certificates = run.targets.iter().flat_map(|target| &target.certificate);
+pub(super) fn short_section(run: &ReportInput, links: &FailureLinks<'_>) -> Markup {
+    if run.results.targets.iter().flat_map(conformance_results).next().is_none() {
+        // Nothing can prevent the certification of another suite.
+        return html! {};
+    }
+    let certificates = run.certificates.iter().flatten();
     let problems = certificates.flat_map(|certificate| &certificate.problems);
     let names_failed_spec = |problem: &&Problem| {
         problem.findings.iter().any(|finding| links.contains_key(finding.as_str()))
@@ -69,16 +81,16 @@ pub(super) fn short_section(run: &Run, links: &FailureLinks<'_>) -> Markup {
 }
 
 /// Renders the full section.
-pub(super) fn section(run: &Run, links: &FailureLinks<'_>) -> Markup {
-    if run.targets.iter().all(|target| target.certificate.is_none()) {
+pub(super) fn section(run: &ReportInput, links: &FailureLinks<'_>) -> Markup {
+    if run.certificates.iter().all(Option::is_none) {
         let (state, answer) = unverified_answer(run);
         return html! { (verdict_banner(state, &answer)) (recorded_obstacles_and_notes(run)) };
     }
     let empty = empty_certificate();
-    let targets = run.summary.targets.iter().zip(&run.targets);
-    let targets = targets.filter(|(summary, _)| !run.summary.has_only_plugins(summary));
-    let targets = targets.map(|(summary, target)| {
-        let certificate = target.certificate.as_ref().unwrap_or(&empty);
+    let targets = run.summary.targets.iter().zip(&run.results.targets).enumerate();
+    let targets = targets.filter(|(_, (summary, _))| !run.summary.has_only_plugins(summary));
+    let targets = targets.map(|(index, (summary, target))| {
+        let certificate = run.certificate(index).unwrap_or(&empty);
         target_certification(summary, target, certificate)
     });
     let targets: Vec<TargetCertification<'_>> = targets.collect();
@@ -94,8 +106,8 @@ pub(super) fn section(run: &Run, links: &FailureLinks<'_>) -> Markup {
         }
     };
     let mut by_list: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
-        let list = target.certificate.as_ref().map(|certificate| &certificate.test_list);
+    for (summary, certificate) in run.summary.targets.iter().zip(&run.certificates) {
+        let list = certificate.as_ref().map(|certificate| &certificate.test_list);
         if let Some(list) = list.filter(|list| !list.is_empty()) {
             by_list.entry(list).or_default().push(summary.name.clone());
         }
@@ -138,12 +150,16 @@ fn passed_of_required(certificate: &Certificate) -> String {
 /// shown, because its result files list the specs that have yet to run as skipped.
 fn target_certification<'a>(
     summary: &'a TargetJson,
-    target: &Target,
+    target: &TargetRun,
     certificate: &'a Certificate,
 ) -> TargetCertification<'a> {
     let has_ended = summary.verdict.is_some();
-    let failed: BTreeSet<&String> =
-        target.reported.failures.iter().map(|failure| &failure.name).collect();
+    let failed: BTreeSet<&String> = target
+        .tests
+        .iter()
+        .filter(|test| test.has_failed() || test.outcome == Outcome::Interrupted)
+        .map(|test| &test.name)
+        .collect();
     let is_final = |problem: &&Problem| {
         has_ended || problem.findings.iter().any(|finding| failed.contains(finding))
     };
@@ -159,10 +175,8 @@ fn target_certification<'a>(
 
 /// The answer to "Can this be certified?" if no target was verified, because no conformance test ran or there is only a
 /// JSON report.
-fn unverified_answer(run: &Run) -> (State, String) {
-    let specs = run.targets.iter().flat_map(|target| &target.reported.outcomes.specs);
-    let tests = specs.filter(|(name, _)| name.contains(CONFORMANCE_TAG));
-    let failure_flags: Vec<bool> = tests.filter_map(|(_, outcome)| outcome.failed()).collect();
+fn unverified_answer(run: &ReportInput) -> (State, String) {
+    let failure_flags = Vec::from_iter(run.results.targets.iter().flat_map(conformance_results));
     let failed = failure_flags.iter().filter(|failed| **failed).count();
     if failed > 0 {
         (State::Failed, format!("No. {} failed.", count(failed, "conformance test")))
@@ -193,7 +207,7 @@ fn empty_certificate() -> Certificate {
 
 /// The banner state and headline that answer "Can this be certified?" for the whole run. `State::Flaky` is used for a
 /// qualified yes.
-fn overall_answer(run: &Run, targets: &[TargetCertification<'_>]) -> (State, String) {
+fn overall_answer(run: &ReportInput, targets: &[TargetCertification<'_>]) -> (State, String) {
     let targets_with = |answer: Option<ConformanceAnswer>| -> Vec<String> {
         let matching = targets.iter().filter(|target| target.answer == answer);
         matching.map(|target| target.name.to_owned()).collect()
@@ -296,7 +310,7 @@ fn describe_remark(remark: &Remark) -> String {
 }
 
 /// The obstacles to certification and the notes for reviewers that `run.json` records.
-fn recorded_obstacles_and_notes(run: &Run) -> Markup {
+fn recorded_obstacles_and_notes(run: &ReportInput) -> Markup {
     let summary = &run.summary;
     let reasons = &summary.for_certificate().not_certifiable;
     html! {

@@ -1,25 +1,26 @@
-//! The section of the HTML report that lists failures, grouped by cause.
+//! The section of the HTML report that lists failures, grouped by cause, and flaky tests.
 
 mod details;
 mod evidence;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_compare::{Comparison, FailingSpec, FailureGroup, compare};
-use multibeam_html::{
-    Markup, PreEscaped, State, badge, card, code_block, definition_list, filter_input, html,
-};
-use multibeam_reader::outcomes::Outcome;
+use multibeam_compare::compare;
+use multibeam_html::{Markup, PreEscaped, State, badge, card, definition_list, filter_input, html};
+use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
+use multibeam_reader::message::Likeness;
+use multibeam_reader::roster::CLUSTER_FACT_PREFIX;
+use multibeam_reader::{FailureKind, TargetRun, TestRole};
 use multibeam_run_format::summary::Summary;
-use multibeam_text::{escape_unprintable, truncate_to_bytes};
+use multibeam_text::message::headline;
+use multibeam_text::{count, escape_unprintable, join_with_and};
 
+use self::details::Details;
 use super::budget::SizeBudget;
-use super::failure_id;
-use super::formatting::{count, format_time, join_with_and, render_message};
-use crate::causes::{Cause, FailureCategory};
-use crate::input::Run;
+use super::formatting::{format_time, render_message};
+use crate::input::ReportInput;
 use crate::moments::find_outages;
-use crate::timeline::session_timelines;
+use crate::timeline::{SpecExecution, session_timelines};
 
 /// How many causes get their own card. The rest share one.
 const MAX_CAUSES: usize = 100;
@@ -27,198 +28,190 @@ const MAX_CAUSES: usize = 100;
 /// How many known causes are listed at the top of the report.
 const MAX_HEADLINE_CAUSES: usize = 10;
 
-/// How many flaky tests are listed.
-const MAX_FLAKY_TESTS: usize = 100;
-
 /// With at most this many failures, their details are expanded.
 const MAX_EXPANDED_FAILURES: usize = 2;
 
 /// Approximate size of the markup around a failure's name.
 const NAME_MARKUP_BYTES: usize = 120;
+/// How many bytes the names of all failures may take.
+const MAX_NAME_BYTES: usize = 2 << 20;
 
-/// Renders the section. `other_bytes` is the size of the report's other sections.
+/// Renders the section. `ran` has the executions of each target, and `other_bytes` is the size of the other sections.
 pub(super) fn section(
-    run: &Run,
+    run: &ReportInput,
     summary: &Summary<'_>,
-    causes: &[Cause<'_>],
+    groups: &[FailureGroup<'_>],
+    ran: &[Vec<SpecExecution>],
     other_bytes: usize,
 ) -> Markup {
-    let failure_count = causes.iter().map(|cause| cause.members.len()).sum::<usize>();
-    if failure_count == 0 {
-        return flaky_tests(run);
+    let flakes = run.results.flakes();
+    let flakes =
+        Vec::from_iter(flakes.map(|(target, test)| (target, test, Vec::from_iter(&test.attempts))));
+    let failures = || groups.iter().flat_map(|group| &group.failures);
+    let names =
+        failures().map(|failure| failure.test).chain(flakes.iter().map(|(_, test, _)| *test));
+    let sizes = Vec::from_iter(names.map(|test| test.name.len() + NAME_MARKUP_BYTES));
+    if sizes.is_empty() {
+        return html! {};
     }
-    let comparison = compare(&[run.outcomes()], &run.earlier, None).ok();
-    let comparisons = comparisons_by_name(comparison.as_ref());
-    let all_members = || causes.iter().flat_map(|cause| &cause.members);
-    let name_bytes: usize = all_members().map(|member| member.name.len() + NAME_MARKUP_BYTES).sum();
-    let mut budget = SizeBudget::new(
-        all_members().map(|member| member.failures.len()).sum(),
-        other_bytes + name_bytes,
+    let comparison = compare(std::slice::from_ref(&run.results), &run.earlier, None).ok();
+    let name_bytes = sizes.iter().sum::<usize>().min(MAX_NAME_BYTES);
+    let budget = SizeBudget::new(sizes.len(), other_bytes + name_bytes);
+    let mut details = Details::new(
+        run,
+        comparison.as_ref(),
+        budget,
+        MAX_NAME_BYTES,
+        sizes.len() <= MAX_EXPANDED_FAILURES,
     );
-    let mut failure_number = 0;
-    let mut render_members =
-        |cause: &Cause<'_>, budget: &mut SizeBudget, shown_message: Option<&str>| {
-            let all_members = cause.members.iter().map(|member| {
-                failure_number += 1;
-                let spec_comparison = comparisons.get(member.name).copied();
-                let is_expanded = failure_count <= MAX_EXPANDED_FAILURES;
-                details::render_failed_spec(
-                    run,
-                    shown_message,
-                    member,
-                    spec_comparison,
-                    (&failure_id(failure_number), is_expanded),
-                    budget,
-                )
-                .0
-            });
-            PreEscaped(all_members.collect::<String>())
-        };
     let mut cards = Vec::new();
-    for (cause, number) in causes.iter().zip(1..).take(MAX_CAUSES) {
-        let has_common_message =
-            cause.is_one_message && cause.members.len() > 1 && budget.has_capacity();
-        let shown_message = has_common_message.then_some(cause.first().message.as_str());
-        let description = describe_cause(run, cause, shown_message);
-        budget.spend(description.0.len());
-        let content = html! { (description) div.failures { (render_members(cause, &mut budget, shown_message)) } };
-        let heading = format!("{number}. {}", heading(summary, cause));
-        cards.push(card(&format!("cause-{number}"), kind_state(cause.kind), &heading, &content));
+    let (first, others) = groups.split_at(groups.len().min(MAX_CAUSES));
+    for (group, number) in first.iter().zip(1..) {
+        let content =
+            html! { (describe_cause(group)) div.failures { (members(group, &mut details)) } };
+        let heading = format!("{number}. {}", heading(summary, group));
+        cards.push(card(&format!("cause-{number}"), state_of(&group.key), &heading, &content));
     }
-    if let Some(other_causes) =
-        causes.get(MAX_CAUSES..).filter(|other_causes| !other_causes.is_empty())
-    {
-        let content = html! { div.failures { @for cause in other_causes { (render_members(cause, &mut budget, None)) } } };
+    if !others.is_empty() {
+        let content =
+            html! { div.failures { @for group in others { (members(group, &mut details)) } } };
         cards.push(card(
             "other-causes",
             State::Failed,
-            &count(other_causes.len(), "more group"),
+            &count(others.len(), "more group"),
             &content,
         ));
     }
+    if !flakes.is_empty() {
+        let content = html! { div.failures { @for (target, test, attempts) in &flakes { (details.test(*target, test, attempts)) } } };
+        let heading =
+            format!("{} passed after a failed attempt", count(flakes.len(), "flaky test"));
+        cards.push(card("flakes", State::Flaky, &heading, &content));
+    }
     html! {
-        (overview(summary, causes))
-        (outages(run, causes))
+        (overview(summary, groups))
+        (outages(run, groups, ran))
         (filter_input("find", "Show only failures with", ".failure"))
         @for card in &cards { div data-group="" { (card) } }
-        (flaky_tests(run))
-        @if !budget.has_capacity() {
-            p { "Some failure details were omitted to keep this report small. They are in the e2e.log of each target." }
-        }
+        (details.omissions())
     }
+}
+
+/// The tests of a group, once for each target. A spec shows all its attempts, and a suite node those in this group.
+fn members(group: &FailureGroup<'_>, details: &mut Details<'_>) -> Markup {
+    let members = group.failures.chunk_by(|a, b| std::ptr::eq(a.test, b.test)).map(|failures| {
+        let Failure { target, test, .. } = failures[0];
+        let attempts = match test.role {
+            TestRole::Test => Vec::from_iter(&test.attempts),
+            _ => failures.iter().map(|failure| failure.attempt).collect(),
+        };
+        details.test(target, test, &attempts).0
+    });
+    PreEscaped(members.collect())
 }
 
 /// Lists the known causes, each linked to its failures. Relies on known causes being sorted first.
-pub(super) fn known_cause_links(summary: &Summary<'_>, causes: &[Cause<'_>]) -> Markup {
-    let known_causes = Vec::from_iter(
-        causes.iter().take_while(|cause| cause.known.is_some()).take(MAX_HEADLINE_CAUSES).zip(1..),
+pub(super) fn known_cause_links(summary: &Summary<'_>, groups: &[FailureGroup<'_>]) -> Markup {
+    let known = Vec::from_iter(
+        groups.iter().take_while(|group| group.cause.is_some()).take(MAX_HEADLINE_CAUSES).zip(1..),
     );
     html! {
-        @if !known_causes.is_empty() {
+        @if !known.is_empty() {
             ul.problems aria-label="Known causes" {
-                @for (cause, number) in known_causes { li { a href={ "#cause-" (number) } { (escape_unprintable(&heading(summary, cause))) } } }
+                @for (group, number) in known { li { a href={ "#cause-" (number) } { (escape_unprintable(&heading(summary, group))) } } }
             }
         }
     }
 }
 
-/// The tests that needed several attempts.
-fn flaky_tests(run: &Run) -> Markup {
-    let specs = run.targets.iter().flat_map(|target| &target.reported.outcomes.specs);
-    let names = BTreeSet::from_iter(
-        specs.filter(|(_, outcome)| **outcome == Outcome::Flaked).map(|(name, _)| name),
-    );
-    html! {
-        @if !names.is_empty() {
-            p { (count(names.len(), "flaky test")) " passed after a failed attempt:" }
-            ul {
-                @for name in names.iter().take(MAX_FLAKY_TESTS) { li { (escape_unprintable(truncate_to_bytes(name, 500))) } }
-                @if names.len() > MAX_FLAKY_TESTS { li { "and " (names.len() - MAX_FLAKY_TESTS) " more" } }
-            }
-        }
-    }
+/// How often a group's tests failed: once for each test and target.
+fn size(group: &FailureGroup<'_>) -> usize {
+    group.failures.chunk_by(|a, b| std::ptr::eq(a.test, b.test)).count()
 }
 
 /// Summarizes the number of failures of each kind.
-fn overview(summary: &Summary<'_>, causes: &[Cause<'_>]) -> Markup {
-    let count_of_kind = |kind| {
-        causes
-            .iter()
-            .filter(|cause| cause.kind == kind)
-            .map(|cause| cause.members.len())
-            .sum::<usize>()
+fn overview(summary: &Summary<'_>, groups: &[FailureGroup<'_>]) -> Markup {
+    let count_of = |kind: Option<FailureKind>| {
+        let is_of_kind = |group: &&FailureGroup<'_>| match group.key {
+            GroupKey::Cause(_) => false,
+            GroupKey::Message(actual, _) => Some(actual) == kind,
+            GroupKey::Interrupted => kind.is_none(),
+        };
+        groups.iter().filter(is_of_kind).map(size).sum::<usize>()
     };
-    let known_causes = Vec::from_iter(causes.iter().filter(|cause| cause.known.is_some()));
-    let (failed, explained) = (
-        count_of_kind(FailureCategory::Failed),
-        known_causes.iter().map(|cause| cause.members.len()).sum::<usize>(),
-    );
-    let (failures, known_causes) =
-        (count(failed, "failure"), count(known_causes.len(), "known cause"));
-    let sentence = match explained {
-        0 => format!("{failures} with no known cause. "),
-        _ if explained == failed => format!("{failures} with {known_causes}. "),
-        _ => format!(
-            "{failures}: {explained} with {known_causes}, {} with none. ",
-            failed - explained
+    let known = Vec::from_iter(groups.iter().filter(|group| group.cause.is_some()).map(size));
+    let (explained, unexplained) =
+        (known.iter().sum::<usize>(), count_of(Some(FailureKind::Failed)));
+    let (failures, causes) =
+        (count(explained + unexplained, "failure"), count(known.len(), "known cause"));
+    let sentence = match (explained, unexplained) {
+        (0, 0) => String::new(),
+        (0, _) => format!("{failures} with no known cause. "),
+        (_, 0) => format!("{failures} with {causes}. "),
+        _ => format!("{failures}: {explained} with {causes}, {unexplained} with none. "),
+    };
+    let others = [
+        (count_of(Some(FailureKind::OverTime)), State::Interrupted, "took too long".to_owned()),
+        (
+            count_of(Some(FailureKind::Lost)),
+            State::Lost,
+            "lost with a process, worker, or cluster".to_owned(),
         ),
-    };
-    let interrupted = format!("interrupted by {}", summary.interruption_cause());
-    let wording = [
-        (FailureCategory::OverTime, "took too long"),
-        (FailureCategory::Lost, "lost with a process, worker, or cluster"),
-        (FailureCategory::Cancelled, &interrupted),
+        (
+            count_of(None),
+            State::Interrupted,
+            format!("interrupted by {}", summary.interruption_cause()),
+        ),
     ];
     html! {
-        p {
-            @if failed > 0 { (sentence) }
-            @for (kind, wording) in wording {
-                @let number = count_of_kind(kind);
-                @if number > 0 { (badge(kind_state(kind), &format!("{number} {wording}"))) " " }
-            }
+        @if !groups.is_empty() {
+            p { (sentence) @for (number, state, words) in others { @if number > 0 { (badge(state, &format!("{number} {words}"))) " " } } }
         }
     }
 }
 
-fn kind_state(kind: FailureCategory) -> State {
-    match kind {
-        FailureCategory::Failed => State::Failed,
-        FailureCategory::OverTime | FailureCategory::Cancelled => State::Interrupted,
-        FailureCategory::Lost => State::Lost,
+fn state_of(key: &GroupKey<'_>) -> State {
+    match key {
+        GroupKey::Cause(_) | GroupKey::Message(FailureKind::Failed, _) => State::Failed,
+        GroupKey::Message(FailureKind::OverTime, _) | GroupKey::Interrupted => State::Interrupted,
+        GroupKey::Message(FailureKind::Lost, _) => State::Lost,
     }
+}
+
+/// Whether a target is known to have run on a Kubernetes cluster.
+fn has_cluster(target: &TargetRun) -> bool {
+    target.may_be_kubernetes()
+        || target.facts.keys().any(|fact| fact.starts_with(CLUSTER_FACT_PREFIX))
 }
 
 /// Lists suspected outages: periods in which nearly every spec on a cluster failed. A period is listed only if its
-/// failures have at least two different causes.
-fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
+/// failures are in at least two groups.
+fn outages(run: &ReportInput, groups: &[FailureGroup<'_>], ran: &[Vec<SpecExecution>]) -> Markup {
+    let failures = groups
+        .iter()
+        .enumerate()
+        .flat_map(|(number, group)| group.failures.iter().map(move |failure| (failure, number)));
+    let group_of = BTreeMap::from_iter(
+        failures.map(|(failure, number)| ((failure.target, &*failure.test.name), number)),
+    );
     let mut lines = Vec::new();
-    for (index, target) in run.targets.iter().enumerate() {
-        let mut cause_of: BTreeMap<&str, usize> = BTreeMap::new();
-        for (number, cause) in causes.iter().enumerate() {
-            let in_target = cause
-                .members
-                .iter()
-                .filter(|member| member.failures.iter().any(|failure| failure.0 == index));
-            cause_of.extend(in_target.map(|member| (member.name, number)));
-        }
-        for session in session_timelines(&run.summary.targets[index], &target.reported.ran) {
+    for index in (0..ran.len()).filter(|index| has_cluster(&run.results.targets[*index])) {
+        for session in session_timelines(&run.summary.targets[index], &ran[index]) {
             let ran = || session.lanes.iter().flat_map(|lane| lane.ran.iter().copied());
             for outage in find_outages(ran()) {
-                let during_outage = ran().filter(|ran| (outage.from..=outage.to).contains(&ran.to));
-                let reasons: BTreeSet<&usize> =
-                    during_outage.filter_map(|ran| cause_of.get(ran.name.as_str())).collect();
-                if reasons.len() < 2 {
-                    continue;
-                }
-                lines.push(format!(
-                    "{}: from {} to {} UTC, {} of the {} specs that ended there failed, in {} different ways. Most of its other specs passed.",
+                let during = ran().filter(|ran| (outage.from..=outage.to).contains(&ran.to));
+                let ways = BTreeSet::from_iter(
+                    during.filter_map(|ran| group_of.get(&(index, &*ran.name))),
+                )
+                .len();
+                lines.extend((ways > 1).then(|| format!(
+                    "{}: from {} to {} UTC, {} of the {} specs that ended there failed, in {ways} different ways. Most of its other specs passed.",
                     session.cluster,
                     format_time(outage.from),
                     format_time(outage.to),
                     outage.failed,
                     outage.ended,
-                    reasons.len()
-                ));
+                )));
             }
         }
     }
@@ -230,97 +223,39 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
     }
 }
 
-/// A one-line heading for a cause.
-fn heading(summary: &Summary<'_>, cause: &Cause<'_>) -> String {
-    let member_count = cause.members.len();
-    let title = match (cause.kind, &cause.known) {
-        (FailureCategory::Cancelled, _) => {
-            format!("Interrupted by {}", summary.interruption_cause())
+/// A one-line heading for a group.
+fn heading(summary: &Summary<'_>, group: &FailureGroup<'_>) -> String {
+    let title = match (&group.key, headline(&group.failures[0].attempt.message())) {
+        (GroupKey::Cause(title), _) => {
+            return format!("{title} ({})", count(group.by_test().count(), "spec"));
         }
-        (_, Some(known_cause)) if known_cause.proof.is_empty() => known_cause.title.clone(),
-        (_, Some(known_cause)) => {
-            return format!("{} ({})", known_cause.title, count(member_count, "spec"));
+        (GroupKey::Interrupted, _) => format!("Interrupted by {}", summary.interruption_cause()),
+        (GroupKey::Message(FailureKind::OverTime, _), line) if line.is_empty() => {
+            "Took too long".to_owned()
         }
-        (kind, None) => {
-            let first = first_line(&cause.first().message);
-            match kind {
-                FailureCategory::OverTime if first.is_empty() => "Took too long".to_owned(),
-                _ if first.is_empty() => "Failed without a message".to_owned(),
-                _ => first,
-            }
-        }
+        (_, line) if line.is_empty() => "Failed without a message".to_owned(),
+        (_, line) => line,
     };
-    if member_count == 1 { title } else { format!("{title} ({member_count} times)") }
-}
-
-/// The first informative line of a message. Gomega's messages start with a line that only says `Expected`.
-fn first_line(message: &str) -> String {
-    let mut lines = message.lines().map(str::trim).filter(|line| !line.is_empty());
-    let first = lines.next().unwrap_or_default();
-    let line = match first {
-        "Expected" | "Unexpected error:" => format!("{first} {}", lines.next().unwrap_or_default()),
-        // Ginkgo uses this line for every panic. The panic value follows.
-        "Test Panicked" => {
-            lines.next().map_or(first.to_owned(), |value| format!("{first}: {value}"))
+    match size(group) {
+        1 => title,
+        size if group.likeness == Likeness::Same || group.key == GroupKey::Interrupted => {
+            format!("{title} ({size} times)")
         }
-        // Eventually and Consistently say what they were waiting for in the next lines.
-        first if first.starts_with("Timed out after ") || first.starts_with("Failed after ") => {
-            [first].into_iter().chain(lines.take(4)).collect::<Vec<_>>().join(" ")
-        }
-        first => first.to_owned(),
-    };
-    match line.char_indices().nth(160) {
-        Some((end, _)) => format!("{}…", &line[..end]),
-        None => line,
+        size => format!("{title} (and {} similar)", size - 1),
     }
 }
 
-/// Describes what all failures of a cause have in common. `message` is a representative example.
-fn describe_cause(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup {
-    let targets: BTreeSet<usize> = cause
-        .members
-        .iter()
-        .flat_map(|member| &member.failures)
-        .map(|(target, _)| *target)
-        .collect();
-    let names: Vec<String> =
-        targets.iter().map(|index| run.summary.targets[*index].name.clone()).collect();
-    let has_several_targets = run.targets.len() > 1;
+/// What all failures of a group have in common.
+fn describe_cause(group: &FailureGroup<'_>) -> Markup {
     html! {
-        @if let Some(known_cause) = &cause.known {
+        @if let Some(cause) = &group.cause {
             (definition_list(&[
-                ("Proof", html! { @for line in &known_cause.proof { div { (escape_unprintable(line)) } } }),
-                ("Nodes", html! { (escape_unprintable(&join_with_and(&Vec::from_iter(known_cause.nodes.iter().take(20))))) }),
-                ("What to do", render_message(&known_cause.advice)),
+                ("Proof", html! { @for line in &cause.proof { div { (escape_unprintable(line)) } } }),
+                ("Nodes", html! { (escape_unprintable(&join_with_and(&cause.nodes))) }),
+                ("What to do", render_message(&cause.advice)),
             ]))
-        } @else if cause.kind == FailureCategory::Failed {
-            p.muted {
-                "Cause unknown; grouped by failure message."
-                @if let Some(failed_step) = cause.first().describe_failed_step() {
-                    @if cause.members.len() > 1 { " The first spec" } @else { " The spec" }
-                    " spent " (escape_unprintable(&failed_step)) "."
-                }
-            }
-        }
-        @if has_several_targets { p.muted { "In " (escape_unprintable(&join_with_and(&names))) } }
-        @if let Some(message) = message.filter(|_| cause.kind != FailureCategory::Cancelled) {
-            (code_block("Example message", message))
+        } @else if group.key != GroupKey::Interrupted && size(group) > 1 {
+            p.muted { "Cause unknown. These have " (group.likeness.to_string()) "." }
         }
     }
-}
-
-/// Maps each name of a failing spec to its entry in `comparison`, which shows how the spec did in other targets and
-/// earlier runs.
-fn comparisons_by_name(
-    comparison: Option<&Comparison>,
-) -> BTreeMap<&str, (&FailureGroup, &FailingSpec)> {
-    let mut index = BTreeMap::new();
-    for group in comparison.iter().flat_map(|compared| &compared.groups) {
-        for spec in &group.specs {
-            for name in spec.other_names.iter().chain([&spec.spec]) {
-                index.entry(name.as_str()).or_insert((group, spec));
-            }
-        }
-    }
-    index
 }

@@ -1,5 +1,9 @@
 //! Formats messages, times, and durations for the HTML report.
 
+use multibeam_html::State;
+use multibeam_reader::attempt::Attempt;
+use multibeam_reader::{FailureKind, Outcome};
+use multibeam_text::shorten;
 use std::time::Duration;
 
 use multibeam_ginkgo::report::GoTime;
@@ -42,6 +46,24 @@ pub(crate) fn format_duration(nanos: i64) -> String {
         0..10 => format!("{:.1}s", time.as_secs_f64()),
         _ => short_duration(time),
     }
+}
+
+/// The symbol and colour of an outcome.
+pub fn state_of(outcome: &Outcome) -> State {
+    match outcome {
+        Outcome::Passed => State::Passed,
+        Outcome::Flaked => State::Flaky,
+        Outcome::Failed { kind: FailureKind::Lost, .. } => State::Lost,
+        Outcome::Failed { .. } => State::Failed,
+        Outcome::Skipped(_) => State::Skipped,
+        Outcome::Interrupted => State::Interrupted,
+    }
+}
+
+/// The step at which an attempt failed and the time spent in it, such as `5m00s at the step "waiting for the pod"`.
+pub fn describe_failed_step(attempt: &Attempt) -> Option<String> {
+    let (step, nanos) = attempt.failed_step()?;
+    Some(format!("{} at the step \"{}\"", format_duration(nanos), shorten(step, 200)))
 }
 
 #[cfg(test)]

@@ -2,27 +2,33 @@
 //! result), specs that were not run, and refused workers.
 
 use multibeam_html::{Column, Markup, State, badge, html, table};
+use multibeam_model::spec_text::collapse_white_space;
+use multibeam_reader::evidence::describe_lost_files;
+use multibeam_reader::{NoResultCause, Outcome, TargetRun};
 use multibeam_run_format::TargetJson;
+use multibeam_run_format::run_json::LostAttemptJson;
 use multibeam_run_format::summary::{Summary, TargetSummary};
 use multibeam_text::{escape_unprintable, to_sentence};
+use std::collections::BTreeSet;
 
 use super::formatting::{count, format_time, render_message};
-use crate::evidence::describe_lost_files;
-use crate::input::Run;
+use crate::input::ReportInput;
 
 /// How many lost attempts are listed for each target.
 const MAX_LOSSES: usize = 200;
 
-pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
-    let targets = run.summary.targets.iter().zip(&summary.targets);
+pub(super) fn section(run: &ReportInput, summary: &Summary<'_>) -> Markup {
+    let targets = run.summary.targets.iter().zip(&summary.targets).zip(&run.results.targets);
     let parts: Vec<Markup> = targets
-        .map(|(target, target_summary)| target_losses(run, target, target_summary))
+        .map(|((target, target_summary), results)| {
+            target_losses(run, target, target_summary, results)
+        })
         .filter(|part| !part.0.is_empty())
         .collect();
     html! {
         @for problem in run.summary.merge_problems() { p { (render_message(&to_sentence(&problem.to_string()))) } }
         @for part in &parts { (part) }
-        @for (target, results) in run.summary.targets.iter().zip(&run.targets) {
+        @for (target, results) in run.summary.targets.iter().zip(&run.results.targets) {
             @if let Some(lost) = &results.evidence.lost_files {
                 p { strong { (escape_unprintable(&target.name)) ": " } (escape_unprintable(&describe_lost_files(lost))) }
             }
@@ -30,7 +36,12 @@ pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
     }
 }
 
-fn target_losses(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Markup {
+fn target_losses(
+    run: &ReportInput,
+    target: &TargetJson,
+    summary: &TargetSummary,
+    results: &TargetRun,
+) -> Markup {
     // Until a target finishes, specs that have not run are still queued.
     let not_run = target.verdict.map_or(0, |_| summary.counts.not_run as usize);
     html! {
@@ -41,7 +52,7 @@ fn target_losses(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Mar
                 @if let Some(cause) = &summary.cause { "Reason: " (render_message(&cause.to_string())) "." }
             }
         }
-        @if !target.lost_attempts.is_empty() { (lost_attempts_table(run, target)) }
+        @if !target.lost_attempts.is_empty() { (lost_attempts_table(run, target, results)) }
         @for refused in target.refused_workers.iter().filter(|refused| !summary.is_caused_by(&refused.reason)) {
             p {
                 strong { (escape_unprintable(&target.name)) ": " }
@@ -52,7 +63,13 @@ fn target_losses(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Mar
     }
 }
 
-fn lost_attempts_table(run: &Run, target: &TargetJson) -> Markup {
+fn lost_attempts_table(run: &ReportInput, target: &TargetJson, results: &TargetRun) -> Markup {
+    let not_run =
+        results.specs().filter(|test| test.outcome == Outcome::Skipped(NoResultCause::Unknown));
+    let not_run = BTreeSet::from_iter(not_run.map(|test| collapse_white_space(&test.name)));
+    let is_waiting = |lost: &LostAttemptJson| {
+        lost.specs.iter().any(|spec| not_run.contains(&collapse_white_space(spec)))
+    };
     let loss_count = target.lost_attempts.len();
     let rows = html! {
         @for lost in target.lost_attempts.iter().take(MAX_LOSSES) {
@@ -60,7 +77,7 @@ fn lost_attempts_table(run: &Run, target: &TargetJson) -> Markup {
                 th scope="row" { @for spec in &lost.specs { (escape_unprintable(spec)) " " } }
                 td {
                     @if lost.last { (badge(State::Lost, "no retries left")) }
-                    @else { (badge(State::Passed, "retried")) }
+                    @else if is_waiting(lost) { (badge(State::Missing, "not retried")) } @else { (badge(State::Skipped, "retried")) }
                 }
                 td { @if let Some(loss) = run.timeline.lost_attempts.get(&lost.attempt) { (format_time(loss.to.0)) } }
                 td { (escape_unprintable(lost.cluster.as_deref().unwrap_or_default())) " " (escape_unprintable(&lost.process)) }

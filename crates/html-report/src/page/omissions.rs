@@ -1,23 +1,34 @@
 //! The section of the HTML report that lists specs that skipped themselves, and filters that match nothing.
 
-use multibeam_compare::show::gaps::skipped_specs_html;
-use multibeam_html::{Markup, html};
-use multibeam_reader::roster::OmittedSpecs;
-use multibeam_text::escape_unprintable;
+use multibeam_html::document::{Block, Document};
+use multibeam_html::{Markup, collapsible, html};
+use multibeam_reader::groups::SkippedSpecs;
+use multibeam_text::{count, escape_unprintable};
 
-use super::formatting::{count, render_message};
-use crate::input::Run;
+use super::formatting::render_message;
+use crate::input::ReportInput;
+use crate::omissions::unmatched_filters;
 
-pub(super) fn section(run: &Run) -> Markup {
+/// How many reasons are listed for each target.
+const MAX_REASONS: usize = 30;
+
+pub(super) fn section(run: &ReportInput) -> Markup {
+    let names = |specs: &[String]| {
+        Document { blocks: vec![Block::names(specs.to_vec())], rest: "all are in e2e.log" }.markup()
+    };
     html! {
-        @for (target, OmittedSpecs { skipped, unmatched_term_warnings: unmatched }) in run.summary.targets.iter().zip(run.targets.iter().map(|target| &target.omissions)) {
+        @for (target, results) in run.summary.targets.iter().zip(&run.results.targets) {
             @let name = html! { strong { (escape_unprintable(&target.name)) ": " } };
-            @for sentence in unmatched { p { (name) (render_message(sentence)) "." } }
+            @for sentence in unmatched_filters(&run.summary, target, results) { p { (name) (render_message(&sentence)) "." } }
+            @let skipped = results.skipped_by_reason();
             @let specs: usize = skipped.iter().map(|group| group.specs.len()).sum();
             @if specs > 0 {
                 p { (name) (count(specs, "spec")) @if specs == 1 { " skipped itself." } @else { " skipped themselves." } }
-                (skipped_specs_html(skipped))
             }
+            @for SkippedSpecs { reason, specs } in skipped.iter().take(MAX_REASONS) {
+                (collapsible(&format!("{}: {reason}", count(specs.len(), "spec")), &names(specs)))
+            }
+            @if skipped.len() > MAX_REASONS { p { "… and " (count(skipped.len() - MAX_REASONS, "more reason")) ", all in e2e.log" } }
         }
     }
 }

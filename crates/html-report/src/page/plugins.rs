@@ -6,10 +6,10 @@ use multibeam_run_format::plugins::{PLUGINS, PluginJson};
 use multibeam_text::escape_unprintable;
 
 use super::verdict_badge_state;
-use crate::input::Run;
+use crate::input::ReportInput;
 
 /// Lists the plugins of each target. Without any, the section is empty.
-pub(super) fn section(run: &Run, plugins: &[Vec<PluginJson>]) -> Markup {
+pub(super) fn section(run: &ReportInput, plugins: &[Vec<PluginJson>]) -> Markup {
     if plugins.iter().all(Vec::is_empty) {
         return html! {};
     }

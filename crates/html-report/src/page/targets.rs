@@ -6,12 +6,12 @@ use multibeam_run_format::summary::{Summary, TargetSummary};
 use multibeam_text::{capitalize_first, escape_unprintable};
 
 use super::verdict_badge_state;
-use crate::input::Run;
+use crate::input::ReportInput;
 
-pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
+pub(super) fn section(run: &ReportInput, summary: &Summary<'_>) -> Markup {
     let count_columns = summary.counts().columns();
     let rows = html! {
-        @for (index, (target_json, target)) in run.summary.targets.iter().zip(&run.targets).enumerate() {
+        @for (index, (target_json, target)) in run.summary.targets.iter().zip(&run.results.targets).enumerate() {
             tr {
                 th.short scope="row" { (escape_unprintable(&target_json.name)) }
                 td { (badge(verdict_badge_state(summary.status.targets[index].verdict), &summary.target_outcome_text(index))) }

@@ -3,65 +3,77 @@
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
-use multibeam_model::timeline::Timeline;
-use multibeam_reader::outcomes::{Outcome, Target as Outcomes};
+use multibeam_reader::attempt::{Attempt, AttemptFailure, Span};
+use multibeam_reader::output::{AttemptText, Event, Log, Step};
+use multibeam_reader::{Outcome, ReportedRunStatus, Run, TargetRun, Test, TestRole};
 use multibeam_run_format::Remark;
 use serde_json::json;
 
 use super::render_standalone;
-use crate::foreign::{results_from_outcomes, synthesize_run_json};
 use crate::input::{
-    Certificate, Commands, ConformanceAnswer, ConformanceListEntry, Problem, Run, Target,
+    Certificate, Commands, ConformanceAnswer, ConformanceListEntry, Problem, ReportInput,
 };
-use crate::log::{Event, Log, Step};
-use crate::reading::{ExecutionOutcome, ReportedResults, SpecExecution};
 
-fn page(run: &Run) -> String {
-    render_standalone(run, &[])
+fn page(run: &ReportInput) -> String {
+    render_standalone(run)
 }
 
 const SECOND: i64 = 1_000_000_000;
 
-/// A target in which the named specs failed with this message, and others passed.
-fn target(name: &str, failing: &[&str], passing: &[&str], message: &str) -> Target {
-    let mut outcomes = Outcomes { name: name.to_owned(), ..Outcomes::default() };
-    for spec in failing {
-        let failed = Outcome::Failed { state: SpecState::Failed, message: message.to_owned() };
-        outcomes.add((*spec).to_owned(), failed);
+#[derive(Clone)]
+struct Target {
+    results: TargetRun,
+    certificate: Option<Certificate>,
+}
+
+impl Target {
+    /// The attempt of the spec with this name.
+    fn attempt(&mut self, name: &str) -> &mut Attempt {
+        &mut self.results.tests.iter_mut().find(|test| test.name == name).unwrap().attempts[0]
     }
-    for spec in passing {
-        outcomes.add((*spec).to_owned(), Outcome::Passed);
-    }
-    let all = failing.iter().map(|name| (name, ExecutionOutcome::Failed));
-    let all = all.chain(passing.iter().map(|name| (name, ExecutionOutcome::Passed)));
-    let executions = all.zip(0..).map(|((name, outcome), position)| SpecExecution {
-        name: (*name).to_owned(),
-        position,
-        process: 1,
-        from: i64::try_from(position).unwrap() * SECOND,
-        to: i64::try_from(position).unwrap() * SECOND + SECOND,
-        how: outcome,
-        is_node: false,
-        is_serial: false,
-    });
-    let executions = executions.collect();
-    Target {
-        reported: ReportedResults { ran: executions, ..results_from_outcomes(outcomes) },
-        ..Target::default()
+
+    fn text(&mut self, name: &str) -> &mut AttemptText {
+        self.attempt(name).text.as_mut().unwrap()
     }
 }
 
-fn run(targets: Vec<Target>) -> Run {
-    let reported: Vec<ReportedResults> =
-        targets.iter().map(|target| target.reported.clone()).collect();
-    let summary = synthesize_run_json("20260101-000000-aaaa", SECOND, &reported);
-    let commands = Commands { again: "again --spec".to_owned(), log: "logs --spec".to_owned() };
-    Run {
-        summary,
-        timeline: Timeline::default(),
-        targets,
-        earlier: Vec::new(),
-        commands: Some(commands),
+/// A target in which the named specs failed with this message, and others passed. Each takes a second.
+fn target(name: &str, failing: &[&str], passing: &[&str], message: &str) -> Target {
+    let all = failing.iter().map(|name| (name, Outcome::failure(SpecState::Failed)));
+    let all = all.chain(passing.iter().map(|name| (name, Outcome::Passed)));
+    let tests = all.zip(0..).map(|((name, outcome), position)| {
+        let mut attempt = Attempt::new(outcome.clone(), Vec::new());
+        attempt.span =
+            Some(Span { process: 1, from: position * SECOND, to: (position + 1) * SECOND });
+        if attempt.is_unsuccessful() {
+            attempt.failures =
+                vec![AttemptFailure { message: message.to_owned(), ..AttemptFailure::default() }];
+            attempt.text = Some(Box::default());
+        }
+        let mut test = Test::new((*name).to_owned(), TestRole::Test, outcome);
+        test.attempts = vec![attempt];
+        test
+    });
+    let mut results = TargetRun::default();
+    (results.name, results.directories, results.tests) =
+        (name.to_owned(), vec![name.to_owned()], tests.collect());
+    results.tests.sort_by(|a, b| a.id().cmp(&b.id()));
+    results.end = results.status_with(ReportedRunStatus::Nothing);
+    Target { results, certificate: None }
+}
+
+fn run(targets: Vec<Target>) -> ReportInput {
+    let (mut results, certificates);
+    results = Run::default();
+    (results.targets, certificates) =
+        targets.into_iter().map(|target| (target.results, target.certificate)).unzip();
+    results.started = Some(multibeam_model::Timestamp(SECOND));
+    let commands =
+        Some(Commands { again: "again --spec".to_owned(), log: "logs --spec".to_owned() });
+    ReportInput {
+        certificates,
+        commands,
+        ..ReportInput::without_summary("20260101-000000-aaaa", results)
     }
 }
 
@@ -79,11 +91,10 @@ fn text(page: &str) -> String {
 fn failures_with_the_same_message_are_grouped_without_a_known_cause() {
     let old = target("v1.35", &["[sig-a] x", "[sig-a] y"], &["z"], "timed out after 30s");
     let mut new = target("v1.36", &["z"], &["[sig-a] x"], "Expected\n    1\nto equal\n    2");
-    new.tag = Some("v1.36.2".to_owned());
-    let failure = &mut new.reported.failures[0];
-    failure.place = "k8s.io/kubernetes/test/e2e/a.go:7".to_owned();
-    failure.at = 5 * SECOND;
-    failure.steps = vec![
+    new.results.version = Some("v1.36.2".to_owned());
+    new.attempt("z").failures[0].location = "k8s.io/kubernetes/test/e2e/a.go:7".to_owned();
+    new.attempt("z").failed_at = Some(5 * SECOND);
+    new.text("z").steps = vec![
         Step { text: "create it".to_owned(), at: 4 * SECOND, until: None },
         Step { text: "clean up".to_owned(), at: 6 * SECOND, until: None },
     ];
@@ -91,7 +102,8 @@ fn failures_with_the_same_message_are_grouped_without_a_known_cause() {
     let text = text(&page);
     for part in [
         "3 failures with no known cause.",
-        "Cause unknown; grouped by failure message. The spec spent 1",
+        "Cause unknown. These have the same message.",
+        "Time spent 1",
         "1. timed out after 30s (2 times)",
         "2. Expected 1",
         "create it ← failed here",
@@ -108,14 +120,28 @@ fn failures_with_the_same_message_are_grouped_without_a_known_cause() {
 fn suite_output_is_escaped() {
     const HOSTILE: &str = "<script>alert(1)</script>\u{202e}\"'--></style><img src=x onerror=y>";
     let mut target = target(HOSTILE, &[HOSTILE], &[], HOSTILE);
-    let failure = &mut target.reported.failures[0];
-    failure.place = format!("{HOSTILE}:7");
-    failure.source.clone_from(&failure.place);
-    failure.log = Log { before: HOSTILE.repeat(20_000), ..Log::default() };
-    failure.steps = vec![Step { text: HOSTILE.to_owned(), at: 0, until: None }];
-    let event = HOSTILE.to_owned();
-    failure.events = vec![Event { message: event.clone(), object: event, ..Event::default() }];
-    target.version = Some(HOSTILE.to_owned());
+    let hostile = || HOSTILE.to_owned();
+    target.attempt(HOSTILE).failures = vec![
+        AttemptFailure {
+            message: hostile(),
+            node: hostile(),
+            location: format!("{HOSTILE}:7"),
+            stack: hostile()
+        };
+        2
+    ];
+    target.results.tests[0].defined_at = Some(hostile());
+    *target.text(HOSTILE) = AttemptText {
+        log: Log { before: HOSTILE.repeat(20_000), ..Log::default() },
+        steps: vec![Step { text: hostile(), at: 0, until: None }],
+        events: vec![Event { message: hostile(), object: hostile(), ..Event::default() }],
+        entries: vec![multibeam_reader::attempt::AttemptEntry {
+            name: hostile(),
+            value: hostile(),
+        }],
+        ..AttemptText::default()
+    };
+    target.results.version = Some(hostile());
     target.certificate = Some(Certificate {
         answer: ConformanceAnswer::No,
         test_list: String::new(),
@@ -160,7 +186,10 @@ fn many_causes_at_one_moment_are_an_outage_and_one_cause_is_not() {
     let mut target = target("t", &["a", "b", "c", "d", "e"], &passing, "late");
     let hint = "Check for a cluster outage";
     assert!(!text(&page(&run(vec![target.clone()]))).contains(hint));
-    target.reported.failures[2].message = "connection lost".to_owned();
+    target.attempt("c").failures[0].message = "connection lost".to_owned();
+    let mut without_cluster = target.clone();
+    without_cluster.results.suites = vec![Default::default()];
+    assert!(!text(&page(&run(vec![without_cluster]))).contains(hint));
     let text = text(&page(&run(vec![target])));
     assert!(text.contains(hint) && text.contains("5 of the 5 specs"), "{text}");
 }
@@ -192,7 +221,10 @@ fn a_run_that_passed_says_so() {
 
 #[test]
 fn the_page_starts_with_counts_clusters_time_and_certification() {
-    let mut run = run(vec![target("t", &["a"], &["b", "c"], "late"), target("u", &[], &["b"], "")]);
+    let mut run = run(vec![
+        target("t", &["a [Conformance]"], &["b", "c"], "late"),
+        target("u", &[], &["b"], ""),
+    ]);
     let sessions = json!([{"session": 1, "cluster": "east"}, {"session": 2, "cluster": "west"}]);
     run.summary.targets[0].sessions = serde_json::from_value(sessions).unwrap();
     run.summary.ended = Some(GoTime::from_unix_nanos(99 * SECOND));
@@ -249,12 +281,14 @@ fn large_report(failures: usize) -> String {
     let (failing, passing) = names.split_at(failures);
     let targets = ["v1.35", "v1.36", "v1.37"].map(|name| {
         let mut target = target(name, failing, passing, "timed out waiting for the condition");
-        for failure in target.reported.failures.iter_mut().take(300) {
-            let log = "I0101 00:00:00.000000 1 util.go:1] waiting for <nil> \"pod\"\n".repeat(500);
-            failure.log = Log { before: log.clone(), after: log, left_before: 1, left_after: 9 };
-        }
-        for (execution, index) in target.reported.ran.iter_mut().zip(0..) {
-            execution.process = u32::try_from(index % 16).unwrap() + 1;
+        for (test, index) in target.results.tests.iter_mut().zip(0..) {
+            let attempt = &mut test.attempts[0];
+            attempt.span.as_mut().unwrap().process = index % 16 + 1;
+            if let Some(text) = attempt.text.as_mut().filter(|_| failures <= 300 || index < 300) {
+                let log =
+                    "I0101 00:00:00.000000 1 util.go:1] waiting for <nil> \"pod\"\n".repeat(500);
+                text.log = Log { before: log.clone(), after: log, left_before: 1, left_after: 9 };
+            }
         }
         target
     });
@@ -265,8 +299,8 @@ fn large_report(failures: usize) -> String {
 fn slow_if_everything_fails_the_page_is_small_and_the_first_failures_have_details() {
     let page = large_report(7_500);
     assert!(page.len() < 5_000_000, "{}", page.len());
-    assert!(page.contains("<details class=\"failure\" id=\"failure-1\""));
-    assert!(page.contains("id=\"failure-7500\"") && page.contains("failure details were omitted"));
+    assert!(page.contains("<details class=\"failure\" id=\"spec-"));
+    assert!(page.contains("here lack their details") && page.contains("more are not listed"));
 }
 
 #[test]
@@ -274,7 +308,7 @@ fn a_large_run_gives_a_small_page() {
     let page = large_report(300);
     assert!(page.len() < 5_000_000, "{}", page.len());
     // Every failure has a part of its log.
-    assert_eq!(page.matches("all of it is in").count() + page.matches("left out]").count(), 1800);
+    assert_eq!(page.matches(" left out; `multibeam logs` prints more]").count(), 1800);
 }
 
 #[test]
@@ -288,7 +322,7 @@ fn the_reason_why_a_run_is_not_certifiable_is_always_shown() {
         both.contains("Yes for good. No for down.") && both.contains("down: incomplete"),
         "{both}"
     );
-    run.targets[0].certificate = None;
+    run.certificates[0] = None;
     assert!(text(&page(&run)).contains("down: incomplete"));
 }
 
@@ -296,8 +330,8 @@ fn the_reason_why_a_run_is_not_certifiable_is_always_shown() {
 fn a_spec_has_its_description_and_own_message_and_a_suite_node_has_no_commands() {
     let mut target = target("t", &["a", "[BeforeSuite]"], &[], "late after 3s");
     target.certificate = Some(passing_certificate());
-    target.reported.outcomes.suite_nodes.insert("[BeforeSuite]".to_owned());
-    target.reported.failures[1].message = "late after 7s".to_owned();
+    target.results.tests[0].role = TestRole::Setup;
+    target.attempt("[BeforeSuite]").failures[0].message = "late after 7s".to_owned();
     let text = text(&page(&run(vec![target])));
     for part in ["Required since v1.9 Requirement It MUST work.", "late after 7s", "again --spec a"]
     {
@@ -348,17 +382,15 @@ fn the_chart_shows_the_plan_and_incident_times() {
 #[test]
 fn the_heading_of_a_panic_has_its_value() {
     let text = text(&page(&run(vec![target("t", &["a"], &[], "Test Panicked\nnil map")])));
-    assert!(text.contains("1. Test Panicked: nil map"), "{text}");
+    assert!(text.contains("1. Test Panicked nil map"), "{text}");
 }
 
 #[test]
 fn a_timeout_says_what_it_waited_for_and_blames_no_step_of_another_node() {
-    let mut run =
-        run(vec![target("t", &["a"], &[], "Timed out after 60s.\nExpected\n  1\nto equal\n  2")]);
-    let failure = &mut run.targets[0].reported.failures[0];
-    failure.at = SECOND;
-    failure.steps = vec![Step { text: "set up".to_owned(), at: 0, until: Some(1) }];
-    let text = text(&page(&run));
+    let mut target = target("t", &["a"], &[], "Timed out after 60s.\nExpected\n  1\nto equal\n  2");
+    target.attempt("a").failed_at = Some(SECOND);
+    target.text("a").steps = vec![Step { text: "set up".to_owned(), at: 0, until: Some(1) }];
+    let text = text(&page(&run(vec![target])));
     assert!(text.contains("1. Timed out after 60s. Expected 1 to equal 2"), "{text}");
     assert!(text.contains("set up") && !text.contains("← failed here"), "{text}");
 }

@@ -3,6 +3,8 @@
 mod chart;
 mod plan;
 
+use crate::timeline::SpecExecution;
+use multibeam_html::State;
 use std::collections::BTreeSet;
 
 use multibeam_html::{Column, Markup, html, table};
@@ -10,10 +12,8 @@ use multibeam_model::timeline::LostAttemptSpan;
 use multibeam_run_format::TargetJson;
 use multibeam_text::escape_unprintable;
 
-use super::FailureLinks;
 use super::formatting::{count, format_duration};
-use crate::input::Run;
-use crate::reading::{ExecutionOutcome, SpecExecution};
+use crate::input::ReportInput;
 use crate::timeline::{PhaseDurations, SessionTimeline, critical_sessions, session_timelines};
 
 /// An idle gap longer than this means that the run was resumed, and starts a new chart.
@@ -37,10 +37,11 @@ impl TargetSession<'_> {
     }
 }
 
-pub(super) fn section(run: &Run, links: &FailureLinks<'_>) -> Markup {
+/// `ran` has the executions of each target.
+pub(super) fn section(run: &ReportInput, ran: &[Vec<SpecExecution>]) -> Markup {
     let mut entries = Vec::new();
-    for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
-        let sessions = session_timelines(summary, &target.reported.ran);
+    for (summary, ran) in run.summary.targets.iter().zip(ran) {
+        let sessions = session_timelines(summary, ran);
         entries.extend(sessions.into_iter().map(|session| TargetSession {
             target: summary,
             session: with_losses(run, session),
@@ -52,7 +53,8 @@ pub(super) fn section(run: &Run, links: &FailureLinks<'_>) -> Markup {
         entry.session.lanes.iter().any(|lane| {
             !lane.lost.is_empty()
                 || lane.ran.iter().any(|execution| {
-                    !execution.is_node || execution.how == ExecutionOutcome::Failed
+                    !execution.is_node
+                        || matches!(execution.how, State::Failed | State::Interrupted)
                 })
         })
     });
@@ -67,16 +69,16 @@ pub(super) fn section(run: &Run, links: &FailureLinks<'_>) -> Markup {
     }
     let parts = split_at_idle_gaps(&entries);
     html! {
-        @for (part, number) in parts.iter().zip(1..) { (chart::render_chart(run, part, number, links)) }
+        @for (part, number) in parts.iter().zip(1..) { (chart::render_chart(run, part, number)) }
         (chart::uncharted_disruptions(run, &parts))
         (phases_table(&entries))
-        (critical_path_table(&entries, links))
-        (plan::late_specs_table(run, links))
+        (critical_path_table(&entries))
+        (plan::late_specs_table(run, ran))
     }
 }
 
 /// Extends a session's time span to cover its lost attempts (spec executions that ended without a report).
-fn with_losses<'a>(run: &Run, mut session: SessionTimeline<'a>) -> SessionTimeline<'a> {
+fn with_losses<'a>(run: &ReportInput, mut session: SessionTimeline<'a>) -> SessionTimeline<'a> {
     let lost = session.lanes.iter().flat_map(|lane| &lane.lost);
     for LostAttemptSpan { from, to } in
         lost.filter_map(|lost| run.timeline.lost_attempts.get(&lost.attempt))
@@ -88,8 +90,8 @@ fn with_losses<'a>(run: &Run, mut session: SessionTimeline<'a>) -> SessionTimeli
 }
 
 /// The name of a spec or suite node, linked to its details if it failed.
-fn linked_name(execution: &SpecExecution, links: &FailureLinks<'_>) -> Markup {
-    match links.get(&*execution.name).filter(|_| execution.how == ExecutionOutcome::Failed) {
+fn linked_name(execution: &SpecExecution) -> Markup {
+    match &execution.link {
         Some(link) => html! { a href=(link) { (escape_unprintable(&execution.name)) } },
         None => html! { (escape_unprintable(&execution.name)) },
     }
@@ -159,7 +161,7 @@ fn phases_table(entries: &[TargetSession<'_>]) -> Markup {
 }
 
 /// The longest specs on the targets' critical paths.
-fn critical_path_table(entries: &[TargetSession<'_>], links: &FailureLinks<'_>) -> Markup {
+fn critical_path_table(entries: &[TargetSession<'_>]) -> Markup {
     let critical_sessions = entries.iter().filter(|entry| entry.is_critical);
     let mut specs: Vec<(&TargetSession<'_>, &SpecExecution)> = critical_sessions
         .flat_map(|entry| {
@@ -173,7 +175,7 @@ fn critical_path_table(entries: &[TargetSession<'_>], links: &FailureLinks<'_>) 
     let rows = html! {
         @for (entry, execution) in &specs {
             tr {
-                th scope="row" { (linked_name(execution, links)) }
+                th scope="row" { (linked_name(execution)) }
                 td.number { (format_duration(execution.to - execution.from)) }
                 td.short { (escape_unprintable(&cluster_label(entry))) }
             }

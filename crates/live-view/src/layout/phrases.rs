@@ -5,7 +5,7 @@ use multibeam_model::time::Timestamp;
 use multibeam_text::count;
 
 use crate::narrator::describe_unresponsiveness;
-use crate::style::{Line, Role};
+use multibeam_text::{Line, Role};
 
 /// Returns `None` if all of a cluster's workers respond. Otherwise returns whether all are unresponsive, and a text
 /// that describes the outage.

@@ -10,8 +10,8 @@ use multibeam_text::{pad, sanitize_line, width as width_of};
 use super::phrases::omitted_count_line;
 use crate::narrator::cluster_name;
 use crate::shorten::shorten_keeping_distinct;
-use crate::style::{Line, Role};
 use crate::time::elapsed_between;
+use multibeam_text::{Line, Role};
 
 /// Columns of an age such as `12m34s`.
 const AGE_WIDTH: usize = 6;

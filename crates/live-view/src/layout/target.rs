@@ -15,7 +15,7 @@ use super::phrases::{omitted_count_line, unresponsive_workers};
 use crate::eta;
 use crate::narrator::{cluster_name, verdict_role};
 use crate::shorten::shorten_keeping_distinct;
-use crate::style::{Line, Role};
+use multibeam_text::{Line, Role};
 
 const PROGRESS_BAR_WIDTH: std::ops::RangeInclusive<usize> = 8..=24;
 

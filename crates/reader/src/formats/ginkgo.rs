@@ -1,188 +1,249 @@
-//! Reads outcomes from Ginkgo's own JSON report.
+//! Reads Ginkgo's own JSON report, one spec at a time.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::time::Duration;
 
+use multibeam_evidence::message::condense_object_dumps;
 use multibeam_ginkgo::disposition::SpecDisposition;
+use multibeam_ginkgo::render::{MemorySource, ReportSource};
+use multibeam_ginkgo::report::attempts::ReportedAttempt;
 use multibeam_ginkgo::report::{
-    NodeType, ReportError, SpecSummary, SuiteHeader, read_raw_reports, read_reports,
+    FailedProcess, GoTime, NodeType, SpecReport, SpecSummary, SuiteHeader, read_raw_reports,
 };
-use multibeam_ginkgo::spec::{self, match_text};
-use multibeam_model::outcome::{SUITE_PROCESS, SpecState};
-use multibeam_run_format::run_json::timestamp_from_go;
+use multibeam_ginkgo::spec;
+use multibeam_model::outcome::SpecState;
+use multibeam_run_format::run_json::{SessionJson, timestamp_from_go};
+use multibeam_text::message::without_middle;
+use multibeam_text::without_colours;
 use serde_json::value::RawValue;
 
+use crate::attempt::{Attempt, AttemptFailure, Span};
 use crate::cases::FileResults;
 use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::FileError;
-use crate::model::{Test, TestRole};
+use crate::limits::{MAX_MESSAGE_BYTES, MAX_REPORT_TEXT_BYTES};
+use crate::message::mask_variable_parts;
 use crate::outcome::Outcome;
-use crate::outcomes::Target;
+use crate::output::AttemptText;
+use crate::test::{Test, TestRole};
 
-/// Streams a report, and returns the outcome of each selected spec in an unnamed [`Target`]. Suite nodes are named with
-/// their type in brackets, such as `[BeforeSuite]`, as in JUnit files.
-///
-/// # Errors
-/// If the input cannot be read, or is not a report.
-pub fn read(report: impl Read) -> Result<Target, ReportError> {
-    let mut target = Target::default();
-    read_reports(report, |summary: SpecSummary| add(&mut target, &summary))?;
-    finish_target(&mut target);
-    Ok(target)
+struct Reader<'a> {
+    content: &'a mut FileResults,
+    /// The sessions of a Multibeam run. Its report lists their entries in this order.
+    sessions: &'a [SessionJson],
+    /// How many entries were read.
+    position: usize,
+    /// The last failed spec of each process.
+    last_failed: BTreeMap<i64, String>,
+    /// The size of the output and stacks that were kept.
+    text_bytes: usize,
+    /// The masked messages of the failures so far.
+    messages: BTreeSet<String>,
 }
 
-/// Adds the outcome of the next spec or suite node in a report.
-pub fn add(target: &mut Target, summary: &SpecSummary) {
-    if let Some(outcome) = outcome(summary) {
-        let nanos = u64::try_from(summary.run_time).unwrap_or_default();
-        if nanos > 0 {
-            target.took.insert(spec_name(summary), Duration::from_nanos(nanos));
-        }
-        match summary.leaf_node_type {
-            NodeType::It => target.add(spec_name(summary), outcome),
-            _ => target.add_suite_node(spec_name(summary), outcome),
-        }
-    }
-}
-
-/// Completes a target after its report has been read. A report lists the synthetic "suite process" node only if a
-/// process failed, so a missing node is added as passed.
-pub fn finish_target(target: &mut Target) {
-    let process = process_node_name();
-    if !target.specs.is_empty() && !target.specs.contains_key(&process) {
-        target.add_suite_node(process, Outcome::Passed);
-    }
-}
-
-/// The name of the synthetic suite node with which Multibeam reports that a suite process failed.
-fn process_node_name() -> String {
-    format!("[ReportAfterSuite] {SUITE_PROCESS}")
-}
-
-/// Adds a report's results to `content`, as far as they can be read.
-pub(crate) fn collect_results(
-    report: impl Read,
-    content: &mut FileResults,
-) -> Result<(), FileError> {
-    let mut result = Ok(());
-    let suites = read_reports(report, |summary: SpecSummary| {
-        if result.is_ok() {
-            result = add_test(content, &summary);
-        }
-    })?;
-    result.and_then(|()| add_suites(content, &suites))
-}
-
-/// Adds a report's results to `content`, and also passes each spec to `observer`.
-pub(crate) fn collect_results_observed(
+/// Adds a report's results to `content`, as far as they can be read, and passes each entry to `observer`.
+pub(crate) fn read(
     mut report: impl Read,
+    sessions: &[SessionJson],
     content: &mut FileResults,
     observer: &mut dyn FnMut(&SpecSummary, &RawValue),
 ) -> Result<(), FileError> {
-    let mut result = Ok(());
+    let (mut reader, mut result) = (Reader::new(content, sessions), Ok(()));
     let suites = read_raw_reports(&mut report, &mut |raw| {
         if result.is_ok() {
-            result = SpecSummary::parse(raw.get().as_bytes()).map_err(FileError::from).and_then(
-                |summary| {
-                    observer(&summary, raw);
-                    add_test(content, &summary)
-                },
-            );
+            let json = raw.get().as_bytes();
+            result = SpecSummary::parse(json).map_err(FileError::from).and_then(|summary| {
+                observer(&summary, raw);
+                reader.add(&summary, json)
+            });
         }
     })?;
-    result.and_then(|()| add_suites(content, &suites))
+    result.and_then(|()| reader.finish(suites))
 }
 
-/// Adds a spec or suite node to `content`. Every spec goes into `roster`, the list of all specs; only selected ones
-/// become tests. A negative run time is invalid, and is kept as text in `unread_time`.
-fn add_test(content: &mut FileResults, summary: &SpecSummary) -> Result<(), FileError> {
-    if summary.state == spec::SpecState::Invalid || summary.leaf_node_type == NodeType::Invalid {
-        content.unknown_spec.get_or_insert_with(|| summary.leaf_text.clone());
-        content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotUnderstood));
+/// Like [`read`], for a report in memory.
+pub(crate) fn read_memory(
+    report: &MemorySource,
+    content: &mut FileResults,
+) -> Result<(), FileError> {
+    let mut reader = Reader::new(content, &[]);
+    for index in 0..report.len() {
+        let Ok(json) = report.load(index);
+        reader.add(report.summary(index), &json)?;
     }
-    content.roster.add(summary);
-    let Some(outcome) = outcome(summary) else { return Ok(()) };
-    let role = if summary.is_spec() { TestRole::Test } else { TestRole::Setup };
-    let mut test = Test::new(spec_name(summary), role, outcome);
-    test.lacks_result = SpecDisposition::from_summary(summary).lacks_result();
-    test.attempts = test.attempts.max(u32::try_from(summary.num_attempts).unwrap_or_default());
-    match u64::try_from(summary.run_time) {
-        Ok(nanos) => test.took = Some(Duration::from_nanos(nanos)),
-        Err(_) => test.unread_time = Some((summary.run_time as f64 / 1e9).to_string().into()),
+    reader.finish(vec![report.suite().clone()])
+}
+
+impl<'a> Reader<'a> {
+    fn new(content: &'a mut FileResults, sessions: &'a [SessionJson]) -> Self {
+        let (last_failed, messages) = Default::default();
+        Self { content, sessions, position: 0, last_failed, text_bytes: 0, messages }
     }
-    content.add(test, None)
-}
 
-fn add_suites(content: &mut FileResults, suites: &[SuiteHeader]) -> Result<(), FileError> {
-    let times = suites.iter().map(|suite| &suite.start_time).filter(|time| !time.is_zero());
-    content.started = times.map(timestamp_from_go).min();
-    content.suites = suites.to_vec();
-    content.roster.add_suites(suites);
-    content.merge_status(ReportedRunStatus::of_suites(suites));
-    content.add(Test::new(process_node_name(), TestRole::Setup, Outcome::Passed), None)
-}
+    /// Adds a spec or suite node. Only one that has a failure is parsed in full.
+    fn add(&mut self, summary: &SpecSummary, json: &[u8]) -> Result<(), FileError> {
+        let session = self.next_session();
+        if summary.state == spec::SpecState::Invalid || summary.leaf_node_type == NodeType::Invalid
+        {
+            self.content.unknown_spec.get_or_insert_with(|| summary.leaf_text.clone());
+            self.content
+                .merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotUnderstood));
+        }
+        if summary.is_spec() && summary.is_unselected() {
+            self.content.roster.add(summary);
+        }
+        let message = summary.failure_message.as_deref().unwrap_or_default();
+        let Some(ending) = outcome(summary.state, message).filter(|_| !summary.is_unselected())
+        else {
+            return Ok(());
+        };
+        let role = if summary.is_spec() { TestRole::Test } else { TestRole::Setup };
+        let outcome = if summary.is_flaked() { Outcome::Flaked } else { ending.clone() };
+        let mut test = Test::new(summary.name(), role, outcome);
+        test.attempts = if summary.state.is_failure() || summary.is_flaked() {
+            self.failed_attempts(&SpecReport::parse(json)?, session)
+        } else {
+            let span = span(summary.parallel_process, &summary.start_time, &summary.end_time);
+            vec![Attempt { span, ..attempt_in(session, ending) }]
+        };
+        test.times_run =
+            test.times_run.max(u32::try_from(summary.num_attempts).unwrap_or_default());
+        match u64::try_from(summary.run_time) {
+            Ok(nanos) => test.took = Some(Duration::from_nanos(nanos)),
+            Err(_) => test.unread_time = Some((summary.run_time as f64 / 1e9).to_string().into()),
+        }
+        test.defined_at =
+            (!summary.file.is_empty()).then(|| format!("{}:{}", summary.file, summary.line));
+        if summary.is_spec() {
+            let (disposition, process) =
+                (SpecDisposition::from_summary(summary), summary.parallel_process);
+            test.is_listed = true;
+            test.is_serial = summary.labels.iter().any(|label| label == "Serial");
+            test.is_cut_short =
+                matches!(disposition, SpecDisposition::Crashed | SpecDisposition::CutShort);
+            if disposition == SpecDisposition::HeldBack {
+                test.blocker = self.last_failed.get(&process).cloned();
+            } else if disposition.is_failure() {
+                self.last_failed.insert(process, test.name.clone());
+            }
+        }
+        self.content.add(test, None)
+    }
 
-/// The name of a spec, in a form that does not depend on the Ginkgo version. The name of a suite node starts with its
-/// type in brackets.
-pub fn spec_name(summary: &SpecSummary) -> String {
-    let text = match_text(&summary.container_texts, &summary.leaf_text);
-    match summary.leaf_node_type {
-        NodeType::It => text,
-        node => format!("[{node}] {text}").trim_end().to_owned(),
+    /// The session of the next entry.
+    fn next_session(&mut self) -> Option<&'a SessionJson> {
+        let mut end = 0_usize;
+        self.position += 1;
+        self.sessions.iter().find(|session| {
+            end = end.saturating_add(session.reports.unwrap_or_default());
+            self.position <= end
+        })
+    }
+
+    /// The attempts of a spec that has failed at least once.
+    fn failed_attempts(
+        &mut self,
+        report: &SpecReport,
+        session: Option<&SessionJson>,
+    ) -> Vec<Attempt> {
+        let reported = report.attempts();
+        let is_new = self.messages.insert(mask_variable_parts(&report.failure.message));
+        // Beyond the limit, the first failure with each message still keeps its text for a while.
+        let text_limit = MAX_REPORT_TEXT_BYTES * if is_new { 2 } else { 1 };
+        let attempts = reported.iter().enumerate().map(|(index, source)| {
+            let mut attempt = self.attempt(report, source, session);
+            let is_last = index + 1 == reported.len();
+            if self.text_bytes >= text_limit {
+                attempt.drop_text();
+            } else if source.session_offset.is_none() && (is_last || attempt.is_unsuccessful()) {
+                attempt.text = Some(Box::new(AttemptText::from_report(report, source, is_last)));
+            }
+            self.text_bytes += attempt.bytes();
+            attempt
+        });
+        attempts.collect()
+    }
+
+    fn attempt(
+        &self,
+        report: &SpecReport,
+        source: &ReportedAttempt<'_>,
+        session: Option<&SessionJson>,
+    ) -> Attempt {
+        let session = match source.session_offset {
+            Some(offset) => session.and_then(|own| {
+                let number = i64::from(own.session).checked_add(offset)?;
+                self.sessions.iter().find(|other| i64::from(other.session) == number)
+            }),
+            None => session,
+        };
+        let first = source.failures.first().filter(|_| source.session_offset.is_none());
+        let times = first
+            .into_iter()
+            .flat_map(|failure| [failure.timeline_location.time, source.times.end]);
+        Attempt {
+            span: span(report.parallel_process, &source.times.start, &source.times.end),
+            failures: source.failures.iter().map(|failure| shortened((*failure).into())).collect(),
+            failed_at: times
+                .filter(|time| !time.is_zero())
+                .map(|time| timestamp_from_go(&time).0)
+                .next(),
+            ..attempt_in(
+                session,
+                outcome(source.state, "").unwrap_or(Outcome::failure(SpecState::Failed)),
+            )
+        }
+    }
+
+    fn finish(self, suites: Vec<SuiteHeader>) -> Result<(), FileError> {
+        let content = self.content;
+        let times = suites.iter().map(|suite| &suite.start_time).filter(|time| !time.is_zero());
+        content.started = times.map(timestamp_from_go).min();
+        content.roster.add_suites(&suites);
+        content.merge_status(ReportedRunStatus::of_suites(&suites));
+        content.suites = suites;
+        // A report lists this node only if a suite process has failed.
+        let name = format!("[ReportAfterSuite] {}", FailedProcess::NAME);
+        content.add(Test::new(name, TestRole::Setup, Outcome::Passed), None)
     }
 }
 
-/// The outcome of a spec. `None` if it was not selected, is pending, or has an unknown state.
-fn outcome(summary: &SpecSummary) -> Option<Outcome> {
-    let message = || summary.failure_message.clone().unwrap_or_default();
-    let failed = |state| Outcome::Failed { state, message: message() };
-    Some(match summary.state {
-        spec::SpecState::Passed if summary.is_flaked() => Outcome::Flaked,
-        spec::SpecState::Passed => Outcome::Passed,
-        spec::SpecState::Failed => failed(SpecState::Failed),
-        spec::SpecState::Aborted => failed(SpecState::Aborted),
-        spec::SpecState::Panicked => failed(SpecState::Panicked),
-        spec::SpecState::Interrupted => failed(SpecState::Interrupted),
-        spec::SpecState::Timedout => failed(SpecState::TimedOut),
-        _ if summary.is_unselected() => return None,
-        spec::SpecState::Skipped => Outcome::Skipped,
-        spec::SpecState::Pending | spec::SpecState::Invalid => return None,
+fn attempt_in(session: Option<&SessionJson>, outcome: Outcome) -> Attempt {
+    let (cluster, session) =
+        session.map(|session| (session.cluster.clone(), session.session)).unzip();
+    Attempt { cluster, session, ..Attempt::new(outcome, Vec::new()) }
+}
+
+fn span(process: i64, from: &GoTime, to: &GoTime) -> Option<Span> {
+    (!from.is_zero() && !to.is_zero()).then(|| Span {
+        process: u32::try_from(process).unwrap_or_default(),
+        from: timestamp_from_go(from).0,
+        to: timestamp_from_go(to).0,
     })
 }
 
-#[cfg(test)]
-mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
-
-    use super::*;
-
-    #[test]
-    fn a_report_gives_an_outcome_for_each_selected_spec() {
-        let json = r#"[{"SpecReports":[
-            {"LeafNodeType":"SynchronizedBeforeSuite","State":"passed"},
-            {"LeafNodeType":"SynchronizedBeforeSuite","State":"failed","Failure":{"Message":"no node"}},
-            {"LeafNodeType":"It","ContainerHierarchyTexts":["a",""],"LeafNodeText":"b","State":"passed","RunTime":1500},
-            {"LeafNodeType":"It","LeafNodeText":"unselected","State":"skipped"},
-            {"LeafNodeType":"It","LeafNodeText":"pending","State":"pending"},
-            {"LeafNodeType":"It","LeafNodeText":"not here","State":"skipped","Failure":{"Message":"why"}},
-            {"LeafNodeType":"It","LeafNodeText":"twice","State":"timedout","Failure":{"Message":"late"}},
-            {"LeafNodeType":"It","LeafNodeText":"twice","State":"passed"},
-            {"LeafNodeType":"It","LeafNodeText":"retried","State":"passed","NumAttempts":2,
-             "MaxFlakeAttempts":3}]}]"#;
-        let failed = |state, message: &str| Outcome::Failed { state, message: message.to_owned() };
-        let expected = [
-            ("[ReportAfterSuite] suite process", Outcome::Passed),
-            ("[SynchronizedBeforeSuite]", failed(SpecState::Failed, "no node")),
-            ("a b", Outcome::Passed),
-            ("not here", Outcome::Skipped),
-            ("retried", Outcome::Flaked),
-            ("twice", failed(SpecState::TimedOut, "late")),
-        ];
-        let expected = expected.map(|(name, outcome)| (name.to_owned(), outcome));
-        let actual = read(json.as_bytes()).unwrap();
-        assert_eq!(actual.specs, BTreeMap::from(expected));
-        assert_eq!(actual.took, BTreeMap::from([("a b".to_owned(), Duration::from_nanos(1500))]));
-        let nodes = ["[ReportAfterSuite] suite process", "[SynchronizedBeforeSuite]"];
-        assert_eq!(actual.suite_nodes, BTreeSet::from(nodes.map(str::to_owned)));
+/// A failure without colours and dumps of Kubernetes objects, and with its texts within their limit.
+fn shortened(failure: AttemptFailure) -> AttemptFailure {
+    let shorten =
+        |text: &str| without_colours(&without_middle(text, MAX_MESSAGE_BYTES)).into_owned();
+    AttemptFailure {
+        message: shorten(&condense_object_dumps(&failure.message)),
+        stack: shorten(&failure.stack),
+        ..failure
     }
+}
+
+/// The outcome of a spec that ended in `state` with `message`. `None` if it is pending, or the state is unknown.
+fn outcome(state: spec::SpecState, message: &str) -> Option<Outcome> {
+    Some(match state {
+        spec::SpecState::Passed => Outcome::Passed,
+        spec::SpecState::Failed => Outcome::failure(SpecState::Failed),
+        spec::SpecState::Aborted => Outcome::failure(SpecState::Aborted),
+        spec::SpecState::Panicked => Outcome::failure(SpecState::Panicked),
+        spec::SpecState::Interrupted => Outcome::failure(SpecState::Interrupted),
+        spec::SpecState::Timedout => Outcome::failure(SpecState::TimedOut),
+        spec::SpecState::Skipped => Outcome::from_skip_message(message),
+        spec::SpecState::Pending | spec::SpecState::Invalid => return None,
+    })
 }

@@ -1,5 +1,6 @@
 //! Reads the events of `go test -json`. Tests get the same names as in the JUnit files of gotestsum.
 
+use crate::outcome::FailureKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, Read as _};
 use std::path::Path;
@@ -94,7 +95,7 @@ pub(crate) fn read(
             }
             // Before Go 1.24, build failures are plain text instead of events.
             _ if matches!(words()[..], ["FAIL", _, "[build" | "[setup", "failed]"]) => {
-                reader.add_test(words()[1], PACKAGE_FAILURE_TEST, failed_outcome(&text), None)?;
+                reader.add_test(words()[1], PACKAGE_FAILURE_TEST, FAILED, &text, None)?;
             }
             _ if text.trim().is_empty() || has_warned => {}
             _ => {
@@ -112,15 +113,13 @@ pub(crate) fn read(
             reader.content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::CutOff));
         }
         if entry.has_started && !test.is_empty() {
-            reader.add_test(&package, &test, Outcome::Interrupted, None)?;
+            reader.add_test(&package, &test, Outcome::Interrupted, "", None)?;
         }
     }
     Ok(())
 }
 
-fn failed_outcome(output: &str) -> Outcome {
-    Outcome::Failed { state: SpecState::Failed, message: output.trim().to_owned() }
-}
+const FAILED: Outcome = Outcome::Failed { state: SpecState::Failed, kind: FailureKind::Failed };
 
 impl Reader<'_> {
     /// Updates the running tests for one event, and records each test that ends. `key` is `(package, test)`.
@@ -158,8 +157,8 @@ impl Reader<'_> {
             "pass" | "bench" | "fail" | "skip" => {
                 let output = self.remove_running(&key).output;
                 let outcome = match event.action.as_str() {
-                    "fail" => failed_outcome(&output),
-                    "skip" => Outcome::Skipped,
+                    "fail" => FAILED,
+                    "skip" => Outcome::SKIPPED,
                     _ => Outcome::Passed,
                 };
                 let failed = &mut self.get_or_insert_running((key.0.clone(), String::new())).failed;
@@ -177,11 +176,11 @@ impl Reader<'_> {
                     // such subtests passed too.
                     for subtest in self.running_with_prefix(&key.0, &format!("{}/", key.1)) {
                         self.remove_running(&subtest);
-                        self.add_test(&subtest.0, &subtest.1, Outcome::Passed, None)?;
+                        self.add_test(&subtest.0, &subtest.1, Outcome::Passed, "", None)?;
                     }
                 }
                 if !is_ignored_pass {
-                    self.add_test(&key.0, &key.1, outcome, duration)?;
+                    self.add_test(&key.0, &key.1, outcome, &output, duration)?;
                 }
             }
             _ => {}
@@ -232,21 +231,19 @@ impl Reader<'_> {
             let outcome = match (package_failed, entry.is_paused) {
                 (false, _) => Outcome::Passed,
                 (true, true) => Outcome::Interrupted,
-                (true, false) => failed_outcome(if entry.output.is_empty() {
-                    &package_entry.output
-                } else {
-                    &entry.output
-                }),
+                (true, false) => FAILED,
             };
+            let output =
+                if entry.output.is_empty() { &package_entry.output } else { &entry.output };
             any_test_failed |= outcome.failed() == Some(true);
-            self.add_test(package, &key.1, outcome, None)?;
+            self.add_test(package, &key.1, outcome, output, None)?;
         }
         if package_failed && !any_test_failed {
             let output = self
                 .builds
                 .get(failed_build)
                 .map_or(&package_entry.output, |failed_build| &failed_build.output);
-            self.add_test(package, PACKAGE_FAILURE_TEST, failed_outcome(output), None)?;
+            self.add_test(package, PACKAGE_FAILURE_TEST, FAILED, &output.clone(), None)?;
         }
         Ok(())
     }
@@ -256,9 +253,11 @@ impl Reader<'_> {
         package: &str,
         name: &str,
         outcome: Outcome,
+        output: &str,
         duration: Option<Duration>,
     ) -> Result<(), FileError> {
-        let mut test = cases::test_from_case(package, name, outcome);
+        let mut test =
+            cases::test_from_case(package, name, outcome).with_failure(output.trim(), None);
         (test.took, test.line) = (duration, Some(self.line));
         // The constant `Some(0)` makes all results with the same name count as attempts of one test. That is right
         // because the name includes the package, and gotestsum appends its retries to the same file.

@@ -1,5 +1,6 @@
 //! Reads JUnit files in all their dialects.
 
+use crate::attempt::{Attempt, AttemptFailure};
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::Path;
@@ -7,15 +8,14 @@ use std::time::Duration;
 
 use multibeam_conformance::junit::{ElementEvent, FailedCaseText, JunitError, XmlElementReader};
 use multibeam_conformance::limits::MAX_MESSAGE_BYTES;
-use multibeam_ginkgo::disposition::SpecDisposition;
 use multibeam_model::SpecState;
 
 use super::message;
 use crate::cases::{self, FileResults};
 use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::{FileError, Warning};
-use crate::model::TestRole;
 use crate::outcome::Outcome;
+use crate::test::TestRole;
 use crate::time;
 
 /// The root suite names of Jest, Vitest, and Mocha. They write one case per test, so a repeated title is not a retry.
@@ -23,6 +23,8 @@ const SUITES_WITHOUT_RETRIES: [&str; 3] = ["jest tests", "vitest tests", "Mocha 
 
 /// How many Ginkgo focus and label filters are kept per file.
 const MAX_FILTERS: usize = 16;
+/// How many earlier attempts of a case are kept, and how many failures after its first.
+const MAX_FURTHER_FAILURES: usize = 100;
 
 /// An open `<testsuite>` or `<testsuites>`.
 #[derive(Debug, Default)]
@@ -51,8 +53,10 @@ struct Case {
     failure: Option<(SpecState, String)>,
     /// The message of its `<skipped>`.
     skipped: Option<String>,
-    /// How many attempts failed before the last one.
-    retries: u32,
+    /// The messages of its further `<failure>` elements.
+    further: Vec<String>,
+    /// The messages of the attempts that failed before the last one.
+    retries: Vec<String>,
     /// A description of an unrecognised status or element.
     unknown: Option<String>,
     texts: FailedCaseText,
@@ -190,8 +194,8 @@ impl<R: Read> Reader<'_, R> {
         truncated(self.xml.attribute("message"))
     }
 
-    /// Reads a `<testcase>` through its end tag, determines its outcome, and adds it to the results. Ginkgo specs,
-    /// selected or not, are also added to `roster`, the list of all specs.
+    /// Reads a `<testcase>` through its end tag, determines its outcome, and adds it to the results. Ginkgo specs
+    /// that were not selected go to the `roster` instead.
     fn read_case(&mut self) -> Result<(), FileError> {
         let (line, name) = (self.xml.line(), self.xml.attribute("name").to_owned());
         let time = truncated(self.xml.attribute("time").trim());
@@ -204,20 +208,15 @@ impl<R: Read> Reader<'_, R> {
         case.apply_status("status", self.xml.attribute("status"));
         case.apply_status("result", self.xml.attribute("result"));
         self.read_case_children(&mut case)?;
-        self.failures += usize::from(case.failure.is_some() || case.retries > 0);
+        self.failures += usize::from(case.failure.is_some() || !case.retries.is_empty());
         let skip_reason =
             case.skipped.as_ref().and_then(|skip_message| skip_message.strip_prefix("skipped - "));
-        let lacks_result = skip_reason.is_some_and(|skip_message| {
-            SpecDisposition::from_skip_message(skip_message).lacks_result()
-        });
-        let skip_reason = skip_reason.map(str::to_owned);
+        let skip = skip_reason.map(Outcome::from_skip_message);
+        let is_listed = skip.is_some();
         // Recognise Ginkgo by its `SuiteSucceeded` property, because other tools imitate its case names.
         let is_ginkgo_suite = self.suites.last().is_some_and(|suite| suite.succeeded.is_some());
-        let outcome = match (case.failure, case.skipped, case.unknown) {
-            (Some((state, message)), ..) => Outcome::Failed {
-                state,
-                message: message::from_failure(&name, &message, &case.texts.failure.text),
-            },
+        let outcome = match (&case.failure, case.skipped, case.unknown) {
+            (Some((state, _)), ..) => Outcome::failure(*state),
             // Ginkgo also lists unselected specs as skipped. Only a spec that skipped itself has a reason in its
             // message.
             (_, Some(skip_message), _)
@@ -228,13 +227,13 @@ impl<R: Read> Reader<'_, R> {
                     |suite: &Suite| suite.fails_fast && suite.succeeded == Some(false);
                 self.content.may_hide_specs |=
                     skip_message != "pending" && self.suites.last().is_some_and(has_stopped);
-                let spec = cases::test_from_case(&class, &name, Outcome::Skipped);
+                let spec = cases::test_from_case(&class, &name, Outcome::SKIPPED);
                 if spec.role == TestRole::Test {
                     self.content.roster.add_unselected(spec.name, skip_message == "pending");
                 }
                 return Ok(());
             }
-            (_, Some(_), _) => Outcome::Skipped,
+            (_, Some(_), _) => skip.unwrap_or(Outcome::SKIPPED),
             (_, _, Some(description)) => {
                 if !std::mem::replace(&mut self.warned.1, true) {
                     self.content.warnings.push(Warning::Case {
@@ -245,26 +244,35 @@ impl<R: Read> Reader<'_, R> {
                 }
                 self.content
                     .merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotUnderstood));
-                Outcome::Skipped
+                Outcome::SKIPPED
             }
             // pytest writes a nameless case for the test during which it was stopped.
             _ if is_nameless => {
                 self.content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::CutOff));
                 return Ok(());
             }
-            _ if case.retries > 0 => Outcome::Flaked,
+            _ if !case.retries.is_empty() => Outcome::Flaked,
             _ => Outcome::Passed,
         };
         let mut test = cases::test_from_case(&class, &name, outcome);
-        test.attempts = test.attempts.saturating_add(case.retries);
-        if test.role == TestRole::Test && (is_ginkgo_suite || skip_reason.is_some()) {
-            self.content.roster.add_selected(test.name.clone(), skip_reason.as_deref());
+        test.times_run = test.times_run.saturating_add(case.retries.len() as u32);
+        test.is_listed = test.role == TestRole::Test && (is_ginkgo_suite || is_listed);
+        let only = |message| AttemptFailure { message, ..AttemptFailure::default() };
+        let retry =
+            |message| Attempt::new(Outcome::failure(SpecState::Failed), vec![only(message)]);
+        test.attempts = case.retries.into_iter().map(retry).collect();
+        if let Some((_, attribute)) = &case.failure {
+            let mut last =
+                message::failed_attempt(&name, test.outcome.clone(), attribute, &case.texts);
+            last.failures.extend(case.further.into_iter().map(only));
+            test.attempts.push(last);
+            test.defined_at = message::definition_in(&case.texts.output.text);
         }
         test.line = Some(line);
-        test.lacks_result = lacks_result;
+
         test.took = parse_seconds(&time);
         test.unread_time = test.took.is_none().then(|| time.into());
-        test.printed = (case.texts != FailedCaseText::default()).then(|| Box::new(case.texts));
+
         let has_retries =
             self.suites.first().is_none_or(|suite| !SUITES_WITHOUT_RETRIES.contains(&&*suite.name));
         let suite = self.suites.last_mut().filter(|suite| has_retries && suite.succeeded.is_none());
@@ -292,8 +300,7 @@ impl<R: Read> Reader<'_, R> {
             match self.xml.name() {
                 "testcase" | "testsuite" => case.unknown = Some("a test within a test".to_owned()),
                 _ if depth > 1 => {}
-                // A failure counts even if the case also has a `<skipped>`. Only the first failure is kept, because
-                // later ones usually follow from it.
+                // A failure counts even if the case also has a `<skipped>`.
                 "failure" | "error" if !has_message => {
                     let state = case.failure.take().map_or(SpecState::Failed, |(state, _)| state);
                     (case.failure, has_message) = (Some((state, self.message())), true);
@@ -305,13 +312,19 @@ impl<R: Read> Reader<'_, R> {
                 }
                 "skipped" => case.skipped = Some(self.message()),
                 "flakyFailure" | "flakyError" | "rerunFailure" | "rerunError" | "rerun" => {
-                    case.retries = case.retries.saturating_add(1);
+                    case.retries.extend(
+                        (case.retries.len() < MAX_FURTHER_FAILURES).then(|| self.message()),
+                    );
                 }
                 "system-err" if case.failure.is_some() => self.xml.capture_output(),
                 "system-out" if case.failure.is_some() && case.texts.output.text.is_empty() => {
                     self.xml.capture_output()
                 }
-                "failure" | "error" => {}
+                "failure" | "error" => {
+                    case.further.extend(
+                        (case.further.len() < MAX_FURTHER_FAILURES).then(|| self.message()),
+                    );
+                }
                 other => {
                     let other = other.to_ascii_lowercase();
                     if ["fail", "error", "skip", "abort"].iter().any(|word| other.contains(word)) {
@@ -335,7 +348,7 @@ impl Case {
             | "pending" | "untested" => {
                 return self.skipped = Some(String::new());
             }
-            "flaky" => return self.retries = 1,
+            "flaky" => return self.retries = vec![String::new()],
             "fail" | "failed" | "failure" | "error" | "errored" | "broken" => SpecState::Failed,
             "panicked" => SpecState::Panicked,
             "timedout" | "timeout" => SpecState::TimedOut,

@@ -12,8 +12,8 @@ use crate::cases::FileResults;
 use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::FileError;
 use crate::limits::{MAX_MANUAL_FILE_BYTES, MAX_MANUAL_YAML_NODES};
-use crate::model::{Test, TestRole};
-use crate::outcomes::Outcome;
+use crate::outcome::Outcome;
+use crate::test::{Test, TestRole};
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -96,11 +96,9 @@ fn add_item(
     .to_owned();
     let outcome = match item.status.unwrap_or_default().to_lowercase().as_str() {
         "passed" | "pass" => Outcome::Passed,
-        "failed" | "fail" | "failure" | "error" => {
-            Outcome::Failed { state: SpecState::Failed, message }
-        }
-        "timeout" => Outcome::Failed { state: SpecState::TimedOut, message },
-        "skipped" | "skip" => Outcome::Skipped,
+        "failed" | "fail" | "failure" | "error" => Outcome::failure(SpecState::Failed),
+        "timeout" => Outcome::failure(SpecState::TimedOut),
+        "skipped" | "skip" => Outcome::SKIPPED,
         other => {
             let is_unknown = ["", "unknown"].contains(&other);
             other_statuses.has_unknown |= is_unknown;
@@ -108,5 +106,5 @@ fn add_item(
             return Ok(());
         }
     };
-    content.add(Test::new(name, TestRole::Test, outcome), None)
+    content.add(Test::new(name, TestRole::Test, outcome).with_failure(&message, None), None)
 }

@@ -1,60 +1,60 @@
 //! Builds a [`Run`] from Multibeam's `run.json` summary and Ginkgo reports, which may come from files or from the
 //! ledger (a run's on-disk event log).
 
-use std::collections::BTreeMap;
+use multibeam_run_format::context::SHARD_LABEL;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::Path;
 
-use multibeam_model::outcome::Verdict;
-use multibeam_run_format::context::SHARD_LABEL;
-use multibeam_run_format::run_json::timestamp_from_go;
-use multibeam_run_format::{RunJson, TargetJson};
+use multibeam_model::outcome::{SpecState, Verdict};
+use multibeam_model::spec_text::collapse_white_space;
+use multibeam_run_format::layout::REPORT_JSON;
+use multibeam_run_format::run_json::{RunJson, TargetJson, timestamp_from_go};
+use multibeam_run_format::summary::Interruption;
 
 use crate::cases::{FileResults, merge_tests};
-use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
+use crate::context::add_contexts_from_dir;
+use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::ReadError;
+use crate::evidence::TargetEvidence;
 use crate::formats::ginkgo;
-use crate::model::{Run, TargetRun, Test, TestRole};
-use crate::outcomes::mark_interrupted;
-use crate::roster::SpecRoster;
+use crate::model::{Run, TargetRun};
+use crate::outcome::{FailureKind, Outcome};
+use crate::test::Test;
+use crate::{cause, plugins};
 
 /// How many hex digits of the suite binary's digest are kept: enough to tell two binaries apart.
 const DIGEST_DIGITS: usize = 12;
 
-/// The tests in a JSON report of Ginkgo. `path` is its name in errors.
-///
-/// # Errors
-/// When it cannot be read, or is not a report.
-pub fn tests_from_report(report: impl Read, path: &Path) -> Result<Vec<Test>, ReadError> {
-    Ok(tests_with_roster(report, path)?.0)
+/// The content of a target's report.
+#[derive(Debug, Default)]
+pub struct TargetReport(pub(crate) FileResults);
+
+impl TargetReport {
+    /// Reads the `report.json` of a target.
+    ///
+    /// # Errors
+    /// When it cannot be read, or is not a report.
+    pub fn read(report: impl Read, target: &TargetJson) -> Result<Self, ReadError> {
+        let mut content = FileResults::default();
+        ginkgo::read(report, &target.sessions, &mut content, &mut |_, _| {})
+            .map_err(|error| ReadError::file(Path::new(REPORT_JSON), error))?;
+        Ok(Self(content))
+    }
+
+    /// Whether an attempt has failed, so that the run's evidence matters.
+    pub fn has_failure(&self) -> bool {
+        self.0.has_failure()
+    }
 }
 
-/// The tests in a Ginkgo JSON report, and its roster: the list of all specs, including those that did not run.
-///
-/// # Errors
-/// As [`tests_from_report`].
-pub fn tests_with_roster(
-    report: impl Read,
-    path: &Path,
-) -> Result<(Vec<Test>, SpecRoster), ReadError> {
-    let mut content = FileResults::default();
-    ginkgo::collect_results(report, &mut content).map_err(|error| ReadError::file(path, error))?;
-    Ok((merge_tests(Vec::new(), content.take_tests()), content.roster))
-}
-
-/// Builds a run from its summary, and from the tests of each target in the summary's order.
-pub fn run_from_summary(
+/// Builds a run from its summary, and from the report of each target in the summary's order. The run's `directory`
+/// adds what it has of plugins and contexts. The targets' evidence is read below `evidence`.
+pub fn assemble(
     summary: &RunJson,
-    tests: impl IntoIterator<Item = Result<Vec<Test>, ReadError>>,
-) -> Run {
-    let read = tests.into_iter().map(|tests| Ok((tests?, SpecRoster::default())));
-    run_with_rosters(summary, read)
-}
-
-/// Builds a run from its summary, and from the tests and roster of each target in the summary's order.
-pub fn run_with_rosters(
-    summary: &RunJson,
-    tests: impl IntoIterator<Item = Result<(Vec<Test>, SpecRoster), ReadError>>,
+    reports: impl IntoIterator<Item = Result<TargetReport, ReadError>>,
+    directory: &Path,
+    evidence: &Path,
 ) -> Run {
     let mut run = Run {
         id: summary.run.clone(),
@@ -62,45 +62,76 @@ pub fn run_with_rosters(
         given_name: Some(summary.name.clone()).filter(|name| !name.is_empty()),
         started: Some(timestamp_from_go(&summary.started)),
         is_rerun: summary.is_rerun_or_repeat(),
+        rerun_of: summary.rerun_of.clone(),
         ..Run::default()
     };
-    for (target, read_result) in summary.targets.iter().zip(tests) {
-        let (status, (mut tests, mut roster)) = match read_result {
-            Ok(tests) => (reported_status(summary, target), tests),
-            Err(error) => {
-                let (id, target) = (summary.run.clone(), target.name.clone());
+    for (json, report) in summary.targets.iter().zip(reports) {
+        let target_dir = directory.join(&json.dir);
+        let content = report
+            .and_then(|report| Ok((report, plugins::read_tests_and_status(summary, &target_dir)?)));
+        let (TargetReport(mut content), (plugin_tests, plugin_status)) =
+            content.unwrap_or_else(|error| {
+                let (id, target) = (summary.run.clone(), json.name.clone());
                 run.errors.push(ReadError::Target { run: id, target, source: Box::new(error) });
-                (ReportedRunStatus::Incomplete(IncompleteReason::Unreadable), Default::default())
-            }
-        };
-        mark_interrupted(
-            summary,
-            target,
-            tests.iter_mut().map(|test| (&test.name, &mut test.outcome)),
-        );
-        roster.is_partial |= target.labels.contains_key(SHARD_LABEL);
-        let started = target.started.unwrap_or(summary.started);
-        let nanos = target.ended.and_then(|ended| u64::try_from(ended.since(&started)).ok());
-        run.targets.push(TargetRun {
-            name: target.name.clone(),
-            labels: target.labels.clone(),
+                (
+                    TargetReport::default(),
+                    (Vec::new(), ReportedRunStatus::Incomplete(IncompleteReason::Unreadable)),
+                )
+            });
+        let mut tests = merge_tests(content.take_tests(), Vec::new());
+        tests.extend(plugin_tests);
+        tests.sort_by(|a, b| a.id().cmp(&b.id()));
+        explain_interruptions(summary, json, &mut tests);
+        content.roster.is_partial |= json.labels.contains_key(SHARD_LABEL);
+        let started = json.started.unwrap_or(summary.started);
+        let nanos = json.ended.and_then(|ended| u64::try_from(ended.since(&started)).ok());
+        let mut target = TargetRun {
+            name: json.name.clone(),
+            labels: json.labels.clone(),
             started: Some(timestamp_from_go(&started)),
             took: nanos.map(std::time::Duration::from_nanos),
-            end: TargetRunStatus::from_outcomes(
-                status,
-                tests.iter().map(|test| (&test.outcome, test.role == TestRole::Test)),
-            ),
             tests,
-            version: target.suite.as_ref().and_then(|suite| suite.version.clone()),
-            facts: environment_facts(summary, target),
-            directories: vec![target.dir.clone()],
-            suites: Vec::new(),
-            may_hide_specs: false,
-            roster,
-            recorded: None,
+            version: json.suite.as_ref().and_then(|suite| suite.version.clone()),
+            facts: environment_facts(summary, json),
+            directories: vec![json.dir.clone()],
+            evidence: TargetEvidence::read(&evidence.join(&json.dir)),
+            suites: content.suites,
+            roster: content.roster,
+            ..TargetRun::default()
+        };
+        target.end = target.status_with(match plugin_status {
+            ReportedRunStatus::Nothing => reported_status(summary, json),
+            status => status,
         });
+        add_contexts_from_dir(&mut target, &target_dir);
+        cause::diagnose(&mut target);
+        run.targets.push(target);
     }
+    cause::add_recorded(&mut run, &summary.causes);
     run
+}
+
+/// Ginkgo says `interrupted` for a stop, a cancel, a time limit, and a lost process. The summary tells them apart.
+fn explain_interruptions(run: &RunJson, target: &TargetJson, tests: &mut [Test]) {
+    let interruption = Interruption::from_run_json(run, target);
+    let lost = BTreeSet::from_iter(target.lost_specs().map(|(spec, _)| collapse_white_space(spec)));
+    let with_cause = target.failures.iter().filter(|failure| failure.cause.is_some());
+    let with_cause =
+        BTreeSet::from_iter(with_cause.map(|failure| collapse_white_space(&failure.spec)));
+    let state = SpecState::Interrupted;
+    for Test { name, outcome, attempts, .. } in tests {
+        let outcomes = attempts.iter_mut().map(|attempt| &mut attempt.outcome).chain([outcome]);
+        for outcome in outcomes.filter(|outcome| **outcome == Outcome::failure(state)) {
+            let name = collapse_white_space(name);
+            if interruption.was_merely_interrupted(&name, state) {
+                *outcome = Outcome::Interrupted;
+            } else if lost.contains(&name) {
+                *outcome = Outcome::Failed { state, kind: FailureKind::Lost };
+            } else if with_cause.contains(&name) {
+                *outcome = Outcome::Failed { state, kind: FailureKind::OverTime };
+            }
+        }
+    }
 }
 
 fn reported_status(run: &RunJson, target: &TargetJson) -> ReportedRunStatus {

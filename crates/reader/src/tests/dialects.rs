@@ -28,7 +28,7 @@ fn cases_count_wherever_they_are() {
 fn a_failure_counts_beside_a_skip() {
     let cases = "<testcase name='a'><skipped/><error message='teardown'/></testcase>\
         <testcase name='b'><failure message='first'/><error message='second'/><skipped/></testcase>";
-    check(&suite(cases), &["s.a: teardown", "s.b: first"], TargetRunStatus::Failed);
+    check(&suite(cases), &["s.a: teardown", "s.b: first\nthen: second"], TargetRunStatus::Failed);
 }
 
 #[test]
@@ -67,12 +67,16 @@ fn a_pass_is_a_retry_only_in_the_same_suite() {
     let two = format!("<testsuites>{}{}</testsuites>", suite(fails), suite(passes));
     check(&two, &["s.a: no"], TargetRunStatus::Failed);
     let ginkgo = "<properties><property name='SuiteSucceeded' value='false'/></properties>";
-    check(&suite(&[ginkgo, fails, passes].concat()), &["s.a: no"], TargetRunStatus::Failed);
+    check(
+        &suite(&[ginkgo, fails, passes].concat()),
+        &["s.a: no", "s.a P"],
+        TargetRunStatus::Failed,
+    );
     let surefire = "<testcase name='a'><flakyFailure><stackTrace/></flakyFailure><flakyError/></testcase>\
         <testcase name='b'><failure message='no'/><rerunFailure/></testcase>";
     check(&suite(surefire), &["s.a R", "s.b: no"], TargetRunStatus::Failed);
     let run = read(&[("junit.xml", &suite(surefire))]);
-    assert_eq!(Vec::from_iter(run.targets[0].tests.iter().map(|test| test.attempts)), [3, 2]);
+    assert_eq!(Vec::from_iter(run.targets[0].tests.iter().map(|test| test.times_run)), [3, 2]);
 }
 
 #[test]
@@ -235,12 +239,12 @@ fn the_test_in_which_pytest_was_stopped_has_not_passed() {
 fn a_repeated_jest_title_is_not_a_retry() {
     let xml = "<testsuites name='jest tests'><testsuite>\
         <testcase name='a'><failure>no</failure></testcase><testcase name='a'/></testsuite></testsuites>";
-    assert_eq!(tests(&read(&[("junit.xml", xml)]).targets[0]), ["a: no"]);
+    assert_eq!(tests(&read(&[("junit.xml", xml)]).targets[0]), ["a: no", "a P"]);
 }
 
 #[test]
 fn the_suite_nodes_of_ginkgo_1_are_no_tests() {
     let xml =
         "<testsuite name='E2E'><testcase name='BeforeSuite'><failure/></testcase></testsuite>";
-    assert_eq!(read(&[("junit.xml", xml)]).targets[0].tests[0].role, crate::model::TestRole::Setup);
+    assert_eq!(read(&[("junit.xml", xml)]).targets[0].tests[0].role, crate::test::TestRole::Setup);
 }

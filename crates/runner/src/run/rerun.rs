@@ -56,7 +56,7 @@ impl SpecsToRerun {
         for test in earlier.tests.iter().filter(|test| is_spec(test)) {
             let list = match test.outcome.failed() {
                 Some(true) => &mut self.failed,
-                _ if has_non_spec_failure || test.lacks_result => &mut self.inconclusive,
+                _ if has_non_spec_failure || test.outcome.lacks_result() => &mut self.inconclusive,
                 None if is_incomplete => &mut self.inconclusive,
                 _ => continue,
             };

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use multibeam_reader::outcomes::Outcome;
+use multibeam_reader::Outcome;
 use multibeam_reader::plugins::{file_tests, result_files};
-use multibeam_reader::{Test, TestRole, sonobuoy_results};
+use multibeam_reader::{Test, sonobuoy_results};
 use multibeam_run_format::export::sonobuoy::SonobuoyItem;
 use multibeam_run_format::plugins::{Driver, PluginJson, PodJson, ResultFormat};
 use multibeam_support::files::read_limited;
@@ -78,13 +78,12 @@ fn file_item(directory: &Path, plugin: &PluginJson, file: &Path) -> SonobuoyItem
 }
 
 fn test_item(test: Test) -> Option<SonobuoyItem> {
-    let is_counted = test.role == TestRole::Test || test.has_failed();
-    is_counted.then(|| match test.outcome {
+    test.is_counted().then(|| match test.outcome {
         Outcome::Passed | Outcome::Flaked => SonobuoyItem::new(test.name, "passed"),
-        Outcome::Skipped => SonobuoyItem::new(test.name, "skipped"),
+        Outcome::Skipped(_) => SonobuoyItem::new(test.name, "skipped"),
         Outcome::Interrupted => SonobuoyItem::new(test.name, "unknown"),
-        Outcome::Failed { message, .. } => SonobuoyItem {
-            details: [("failure".to_owned(), message.into())].into(),
+        Outcome::Failed { .. } => SonobuoyItem {
+            details: [("failure".to_owned(), test.message().into())].into(),
             ..SonobuoyItem::new(test.name, "failed")
         },
     })

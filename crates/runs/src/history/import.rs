@@ -185,11 +185,11 @@ fn source_id(location: &RunLocation) -> Result<String, ReadError> {
 fn has_usable_duration(test: &Test) -> bool {
     let state = match test.outcome {
         Outcome::Passed => SpecState::Passed,
-        Outcome::Skipped => SpecState::Skipped,
+        Outcome::Skipped(_) => SpecState::Skipped,
         Outcome::Failed { state, .. } => state,
         Outcome::Flaked | Outcome::Interrupted => return false,
     };
-    test.attempts <= 1
+    test.times_run <= 1
         && should_record_duration(test.unqualified_name(), state, test.took.unwrap_or_default())
 }
 

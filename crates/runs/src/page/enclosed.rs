@@ -17,12 +17,7 @@ use crate::paste::RunAt;
 /// # Errors
 /// When that run has no results, or one of several is incomplete. A report of their result files would hide that.
 pub(super) fn render_enclosed_run(path: &Path) -> Result<Option<String>, Error> {
-    let places = match multibeam_reader::find_with_unfinished(path) {
-        Err(ReadError::NoRuns { .. }) => return Ok(None),
-        discovered => discovered?.places,
-    };
-    let mut unpacked = UnpackedRuns::default();
-    places.iter().try_for_each(|place| unpacked.add(place).map(drop))?;
+    let unpacked = UnpackedRuns::at(path)?;
     let own = unpacked.locations.iter().filter(|place| place.kind == RunLocationKind::Own);
     let own = Vec::from_iter(own.map(|place| RunDirectory::at(&place.path)));
     let is_incomplete =

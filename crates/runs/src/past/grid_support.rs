@@ -1,5 +1,5 @@
 //! Helpers for the test history grid, shared by `multibeam grid` and the web UI: reading notes (the user's list of
-//! known failures), validating filters, and building links.
+//! known failures), and validating filters.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use multibeam_grid::{Grid, GridQuery, KnownFailureNotes, Results};
 use multibeam_support::clock::now;
 use multibeam_support::error::{Error, ErrorKind};
 use multibeam_support::notice::Notices;
-use multibeam_text::{decode, percent_encode};
+use multibeam_text::decode;
 
 const MAX_NOTES_BYTES: u64 = 1 << 20;
 
@@ -113,14 +113,4 @@ fn no_target_error(results: &Results, filter: &GridQuery) -> Error {
         format!("the targets are {targets}, their labels: {labels}")
     };
     Error::input("expected the name or labels of an existing target").hint(hint)
-}
-
-/// Returns `report_url`, the URL of an HTML report, filtered to the failure of `test` if given.
-pub fn report_url_for_test(report_url: &str, test: Option<&str>) -> String {
-    let Some(test) = test else { return report_url.to_owned() };
-    // The report's search box matches names as they are displayed, so escape the name in the same way.
-    let test = multibeam_text::escape_unprintable(test);
-    // The search treats a word with a leading minus sign as an exclusion.
-    let words: Vec<&str> = test.split_whitespace().filter(|word| !word.starts_with('-')).collect();
-    format!("{report_url}?find={}#failures", percent_encode(&words.join(" ")))
 }

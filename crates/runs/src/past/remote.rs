@@ -1,5 +1,8 @@
 //! Reads the test history from a coordinator service.
 
+use multibeam_reader::own::TargetReport;
+use multibeam_run_format::TargetJson;
+use multibeam_support::files::private_temp_dir;
 use std::path::Path;
 
 use multibeam_grid::stored::ResultsCache;
@@ -7,8 +10,6 @@ use multibeam_grid::{ColumnCopier, Results};
 use multibeam_proto::aggregator::v1::{RunRow, RunState, Verdict};
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_reader::{Run, own, recorded};
-use multibeam_run_format::RunJson;
-use multibeam_run_format::layout::REPORT_JSON;
 use multibeam_run_format::triage::Triage;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
@@ -17,7 +18,7 @@ use tonic::Code;
 use super::cache;
 use crate::fetch;
 use crate::fetch::FetchError;
-use crate::files::fetch_target_contexts;
+use crate::files::fetch_findings;
 use crate::grpc::served::RunClient;
 use crate::read::send_reader_warnings;
 use crate::request::RunRequest;
@@ -43,11 +44,12 @@ pub async fn fetch_test_history(
         if let Some(columns) = key.as_deref().and_then(|key| old_cache.find_run(key)) {
             column_copier.copy(columns, &mut new_cache.results);
         } else {
-            let fetched = none_if_deleted(fetch_run(client, &row.run).await)?;
-            let Some((summary, mut run)) = fetched else { continue };
-            // The results are still usable if their context (cluster versions and skip reasons) cannot be fetched.
-            // Leave such a run out of the cache, so that the next call tries again.
-            if let Err(error) = add_contexts(client, &summary, &mut run).await {
+            let scratch = private_temp_dir(cache_dir)?;
+            let fetched = fetch_run(&client.with_run(row.run.clone()), scratch.path()).await;
+            let Some((run, problem)) = none_if_deleted(fetched)? else { continue };
+            // The results are still usable without their context and evidence. Leave such a run out of the cache, so that
+            // the next call tries again.
+            if let Some(error) = problem {
                 notices.warn(format_args!("cannot get what {} ran on: {error}", row.run));
                 key = None;
             }
@@ -79,41 +81,35 @@ async fn cache_key(client: &RunClient, row: &RunRow) -> Result<Option<String>, F
     Ok(summary.ended.map(|_| format!("{run_key} {}", summary.resumed.len())))
 }
 
-/// Fetches a run's summary, and parses each target's report into its tests and its roster (the list of the suite's
-/// specs).
-async fn fetch_run(client: &RunClient, run: &str) -> Result<(RunJson, Run), FetchError> {
-    let summary = fetch::fetch_summary(&client.results, run).await?;
-    let mut tests_by_target = Vec::new();
-    for (index, target) in (0..).zip(&summary.targets) {
-        // Reruns, `--repeat` runs, and unfinished targets are not part of the test history.
-        let is_counted =
-            !summary.is_rerun_or_repeat() && target.suite.is_some() && target.verdict.is_some();
-        tests_by_target.push(if is_counted {
-            let tests = |report| own::tests_with_roster(report, Path::new(REPORT_JSON));
-            fetch::parse_target_file(&client.results, run, index, REPORT_JSON, tests).await?
-        } else {
-            Ok(Default::default())
-        });
+/// Reads the targets of a run that have ended from its coordinator. The error says why the run lacks its expected
+/// results, its context, or its evidence. These pass through the empty directory `scratch`.
+///
+/// # Errors
+/// When its summary or a report cannot be fetched.
+pub async fn fetch_run(
+    client: &RunClient,
+    scratch: &Path,
+) -> Result<(Run, Option<Error>), FetchError> {
+    let summary = fetch::fetch_summary(&client.results, &client.run).await?;
+    let has_ended = |target: &TargetJson| {
+        !summary.is_repeated() && target.suite.is_some() && target.verdict.is_some()
+    };
+    let reports = fetch::fetch_reports(&client.results, &summary, has_ended).await?;
+    let failing = Vec::from_iter(
+        reports.iter().map(|report| report.as_ref().is_ok_and(TargetReport::has_failure)),
+    );
+    let expected = async {
+        fetch_findings(client, &summary, &failing, scratch).await?;
+        Ok(RunRequest::fetch(client).await?.and_then(|request| request.expected_results()))
+    };
+    let expected = expected.await;
+    let mut run = own::assemble(&summary, reports, scratch, scratch);
+    if let Ok(Some(expected)) = &expected
+        && !summary.is_rerun_or_repeat()
+    {
+        recorded::apply_metadata(&mut run, expected, &summary, Triage::default());
     }
-    let run = own::run_with_rosters(&summary, tests_by_target);
-    Ok((summary, run))
-}
-
-/// Adds metadata to a fetched run: which results were expected, and each target's cluster properties and skip reasons.
-async fn add_contexts(client: &RunClient, summary: &RunJson, run: &mut Run) -> Result<(), Error> {
-    if !summary.is_rerun_or_repeat() {
-        let client = client.with_run(summary.run.clone());
-        if let Some(expected) =
-            RunRequest::fetch(&client).await?.and_then(|request| request.expected_results())
-        {
-            recorded::apply_metadata(run, &expected, summary, Triage::default());
-        }
-        let contexts = fetch_target_contexts(&client, summary).await?;
-        for (target, context) in run.targets.iter_mut().zip(contexts) {
-            own::add_context(target, context);
-        }
-    }
-    Ok(())
+    Ok((run, expected.err()))
 }
 
 /// `None` if the service has deleted the run since it was listed.

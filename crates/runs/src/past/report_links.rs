@@ -8,7 +8,6 @@ use multibeam_grid::show::html::relative_url;
 use multibeam_grid::{Column, Results};
 use multibeam_run_format::layout::HTML_REPORT;
 
-use super::grid_support::report_url_for_test;
 use crate::page::foreign_report_path;
 
 /// The URLs of the runs' HTML reports, relative to the grid's HTML file.
@@ -46,8 +45,8 @@ impl ReportLinks {
         if column.place.is_empty() { &column.run } else { &column.place }
     }
 
-    /// The URL of a run's HTML report, filtered to the failure of `test` if given.
-    pub fn link(&self, column: &Column, test: Option<&str>) -> Option<String> {
-        Some(report_url_for_test(self.0.get(Self::run_path(column))?, test))
+    /// The URL of a run's HTML report.
+    pub fn link(&self, column: &Column) -> Option<String> {
+        self.0.get(Self::run_path(column)).cloned()
     }
 }

@@ -4,6 +4,7 @@
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
+use multibeam_run_format::cause::RecordedCause;
 use multibeam_run_format::expected::{ExpectedResults, ExpectedTarget};
 use multibeam_run_format::run_json::SpecsJson;
 use multibeam_run_format::summary::Interruption;
@@ -112,7 +113,7 @@ impl MergedSummary {
         };
         let notes = sharding_notes(&used).into_iter().chain(target.repeats.iter().cloned());
         self.run.notes.extend(notes.map(|note| Remark::new(note).about(&target.name)));
-        for part in used {
+        for (number, part) in used.into_iter().enumerate() {
             let Ok((run, source)) = &part.summary else { continue };
             let renamer = PartRenamer {
                 prefix: self.has_several_targets.then(|| target.dir.clone()),
@@ -126,7 +127,16 @@ impl MergedSummary {
             self.clusters.extend(
                 source.clusters.iter().map(|name| (part.job, name.clone(), renamer.cluster(name))),
             );
-            add_part(&mut merged, (*source).clone(), &renamer);
+            let mut own = (*source).clone();
+            own.sessions.iter_mut().for_each(|session| session.job = Some(number));
+            add_part(&mut merged, own, &renamer);
+            // The job's evidence may not have been kept.
+            self.run.causes.extend(run.causes.iter().filter_map(|recorded| {
+                let only_target = (run.targets.len() == 1).then_some(&recorded.specs);
+                let specs = recorded.targets.get(&source.name).or(only_target)?.clone();
+                let targets = [(merged.name.clone(), specs.clone())].into();
+                Some(RecordedCause { cause: recorded.cause.clone(), specs, targets })
+            }));
             self.add_timeline(&merged, part, source, &renamer);
             self.add_notes(&merged, run, source, &renamer);
             self.next_session = merged

@@ -1,15 +1,18 @@
 //! The web page of one run: its targets, its failures, and the specs that run now.
 
+use multibeam_html::document::Document;
 use multibeam_html::{
-    Column, Markup, State, card, html, log_block, short_duration, stacked_bar, table,
-    verdict_banner,
+    Column, Markup, State, card, html, short_duration, stacked_bar, table, verdict_banner,
 };
+use multibeam_live_view::failures::{Failures, results_from_status};
 use multibeam_live_view::layout::{self, running, target};
 use multibeam_live_view::narrator::{cluster_name, resumed_suffix};
+use multibeam_live_view::summary::ALL_IN_REPORT;
 use multibeam_live_view::summary::{not_run_cause_lines, warning_lines};
 use multibeam_live_view::{Style, elapsed_between, eta};
-use multibeam_model::status::{Failure, RunStatus};
+use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
+use multibeam_reader::{Run, Test};
 use multibeam_run_format::Conclusion;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT};
 use multibeam_run_format::summary::{RunState, Summary};
@@ -18,14 +21,16 @@ use multibeam_text::{capitalize_first, count, escape_unprintable, fit_to_width, 
 use super::document::NAME_WIDTH;
 use super::{LiveDocument, PageUrls, states};
 
-/// How many failures of each target are shown, and how many running specs.
-pub(super) const MAX_ROWS: usize = 100;
-
-/// How much of a failure's message is shown.
-const MESSAGE_BYTES: usize = 4 << 10;
+/// How many running specs are shown.
+const MAX_ROWS: usize = 100;
 
 /// The page of a run. Its `news` field is the short status shown in the browser tab.
-pub(crate) fn document(summary: &Summary<'_>, now: Timestamp, urls: &PageUrls) -> LiveDocument {
+pub(crate) fn document(
+    summary: &Summary<'_>,
+    results: &Run,
+    now: Timestamp,
+    urls: &PageUrls,
+) -> LiveDocument {
     let (status, counts) = (&*summary.status, summary.counts());
     let is_in_progress = summary.state.is_under_way() && status.verdict.is_none();
     let page = RunPage { summary, status, is_in_progress, now, urls };
@@ -40,7 +45,7 @@ pub(crate) fn document(summary: &Summary<'_>, now: Timestamp, urls: &PageUrls) -
         introduction: page.introduction(),
         sections: vec![
             ("targets", "Targets", targets),
-            ("failures", "Failures", page.failure_cards()),
+            ("failures", "Failures", page.failure_cards(results)),
             ("running", "Running now", page.running_specs_table()),
         ],
         is_settled: summary.verdict.is_some(),
@@ -156,58 +161,22 @@ impl RunPage<'_> {
         card(&format!("target-{index}"), state, &target.name, &content)
     }
 
-    fn failure_cards(&self) -> Markup {
+    fn failure_cards(&self, results: &Run) -> Markup {
         let status = self.status;
         if status.targets.is_empty() {
             let command = format!("multibeam results {}", escape_unprintable(&status.run));
             return html! { p { "The results of this run have not been written yet. " code { (command) } " writes them." } };
         }
-        // Specs that the user interrupted are not shown as failures. But while the state is `Running`, the user has not
-        // stopped the run, so an interrupted spec must have hit a time limit, and is shown.
-        let is_running = self.summary.state == RunState::Running;
-        let cards = html! {
-            @for (index, target) in status.targets.iter().enumerate() {
-                @let failures = Vec::from_iter(target.failures.iter().filter(|failure| is_running || !self.summary.is_interrupted(index, failure)));
-                @for (number, failure) in failures.iter().enumerate().rev().take(MAX_ROWS) {
-                    (self.failure_card(index, number, failure))
-                }
-                @if failures.len() > MAX_ROWS {
-                    p {
-                        a href=(self.urls.report(&status.run)) {
-                            (count(failures.len() - MAX_ROWS, "earlier failure")) " in " (escape_unprintable(&target.name))
-                        }
-                    }
-                }
-            }
-        };
-        if cards.0.is_empty() {
-            html! { p #no-failures.muted { "Nothing has failed." } }
-        } else {
-            cards
+        let (fallback, log_url) =
+            (results_from_status(self.summary, results), |target, spec: &str| {
+                self.urls.spec_log(&status.run, target, spec)
+            });
+        let results = fallback.as_ref().unwrap_or(results);
+        let blocks = Failures::new(self.summary, results, None, Some(&log_url)).blocks();
+        html! {
+            @if !results.targets.iter().flat_map(|target| &target.tests).any(Test::has_failed) { p #no-failures.muted { "Nothing has failed." } }
+            (Document { blocks, rest: ALL_IN_REPORT }.markup())
         }
-    }
-
-    fn failure_card(&self, target: usize, number: usize, failure: &Failure) -> Markup {
-        let status = self.status;
-        let (state, state_label) = if failure.lost {
-            (State::Lost, "lost")
-        } else {
-            (states::of_spec(failure.state), failure.state.as_str())
-        };
-        // Suite hooks such as `BeforeSuite` have no log to link to. A finished run's status does not distinguish hooks
-        // from specs, so all its failures get a link.
-        let is_spec = failure.attempt.is_some() || !self.is_in_progress;
-        let content = html! {
-            p.actions {
-                span { (state_label) " in " (escape_unprintable(&status.targets[target].name)) }
-                @if is_spec { a href=(self.urls.spec_log(&status.run, target, &failure.spec)) { "Its log" } }
-            }
-            @if !failure.message.is_empty() {
-                (log_block("Message", &failure.message, MESSAGE_BYTES, "all of it is in the log"))
-            }
-        };
-        let id = format!("failure-{target}-{number}");
-        card(&id, state, &fit_to_width(&failure.spec, NAME_WIDTH), &content)
     }
 
     fn running_specs_table(&self) -> Markup {

@@ -19,7 +19,9 @@ fn log_html(tail: &LogTail, state: RunState) -> String {
 
 #[test]
 fn a_run_shows_its_progress_and_the_oldest_spec_first() {
-    let parts = run::document(&live(&busy_run()), at(240.0), &PageUrls::default()).parts();
+    let parts =
+        run::document(&live(&busy_run()), &Default::default(), at(240.0), &PageUrls::default())
+            .parts();
     assert!(parts["title"].starts_with("413/1200"), "{}", parts["title"]);
     assert!(parts["introduction"].contains("Running for 4m00s, about 11m02s left"));
     assert!(parts["targets"].contains("160 of 402 specs"));
@@ -32,7 +34,7 @@ fn a_run_shows_its_progress_and_the_oldest_spec_first() {
 fn a_run_whose_process_died_can_be_resumed_but_not_cancelled() {
     let resume = Some("multibeam run --resume".to_owned());
     let died = Summary { state: RunState::Died, resume_command: resume, ..live(&busy_run()) };
-    let parts = run::document(&died, at(240.0), &PageUrls::default()).parts();
+    let parts = run::document(&died, &Default::default(), at(240.0), &PageUrls::default()).parts();
     assert!(
         parts["introduction"].contains("--resume") && !parts["introduction"].contains("/cancel")
     );
@@ -42,19 +44,22 @@ fn a_run_whose_process_died_can_be_resumed_but_not_cancelled() {
 #[test]
 fn without_results_failures_are_unknown() {
     let died = Summary::without_results(RunState::Died, Default::default());
-    let parts = run::document(&died, at(0.0), &PageUrls::default()).parts();
+    let parts = run::document(&died, &Default::default(), at(0.0), &PageUrls::default()).parts();
     assert!(parts["failures"].contains("multibeam results"), "{}", parts["failures"]);
 }
 
 #[test]
-fn only_the_newest_failures_are_shown() {
+fn equal_failures_are_one_group() {
     let mut script = busy_run();
-    for number in 0..run::MAX_ROWS + 2 {
-        script.done(1, &format!("spec {number}."), SpecState::Failed, "no");
+    for number in 0..600 {
+        script.done(1, &format!("spec {number:03}."), SpecState::Failed, "no route");
     }
-    let parts = run::document(&live(&script), at(240.0), &PageUrls::default()).parts();
-    assert!(parts["failures"].contains("spec 2.") && !parts["failures"].contains("spec 1."));
-    assert!(parts["failures"].contains("2 earlier failures in v1.36"));
+    let parts =
+        run::document(&live(&script), &Default::default(), at(240.0), &PageUrls::default()).parts();
+    for part in ["600 specs with the same message", "spec 499.", "and 100 more"] {
+        assert!(parts["failures"].contains(part), "{part}: {}", parts["failures"]);
+    }
+    assert_eq!(parts["failures"].matches("no route").count(), 1);
 }
 
 #[test]

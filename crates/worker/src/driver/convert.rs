@@ -2,6 +2,7 @@
 
 use multibeam_ginkgo::spec;
 use multibeam_model::SpecState;
+use multibeam_text::message::{excerpt, without_middle};
 
 /// Converts a Ginkgo state. `Invalid`, Go's zero value, comes from nodes that never ran.
 pub(super) fn from_ginkgo_state(state: spec::SpecState) -> SpecState {
@@ -30,17 +31,13 @@ pub(super) fn to_ginkgo_state(state: SpecState) -> spec::SpecState {
     }
 }
 
-/// The start of a failure message, for events. The report has the full message.
+/// An excerpt of a failure message, for events. The report has the full message.
 pub(crate) fn shorten_failure_message(message: &str) -> String {
     // A Gomega expectation takes four lines, after the suite's own description.
     const MAX_LINES: usize = 12;
     const MAX_BYTES: usize = 600;
     let text = multibeam_evidence::message::condense_object_dumps(message);
-    let text = text.trim().lines().take(MAX_LINES).collect::<Vec<_>>().join("\n");
-    match text.char_indices().find(|(index, _)| *index >= MAX_BYTES) {
-        Some((index, _)) => format!("{}…", &text[..index]),
-        None => text,
-    }
+    without_middle(&excerpt(text.trim(), MAX_LINES, MAX_BYTES / 3), MAX_BYTES).into_owned()
 }
 
 /// Whether an API server that does not answer could explain the state.

@@ -2,8 +2,6 @@
 //! they cannot tell.
 
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::path::Path;
 
 use multibeam_e2e::{ProgramOutput, wait_for};
@@ -90,22 +88,7 @@ fn web_pages(
     paths: &[&str],
 ) -> Vec<String> {
     let server = storage.start(suite, &format!("web --listen 127.0.0.1:0 --results {results}"));
-    let url = wait_for("the address", || {
-        Some(server.stderr().split_once("http://")?.1.split_once('\n')?.0.to_owned())
-    });
-    let (address, token) = url.split_once('/').unwrap();
-    let get = |path: &&str| {
-        let mut stream = TcpStream::connect(address).unwrap();
-        write!(
-            stream,
-            "GET /{token}{path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n"
-        )
-        .unwrap();
-        let mut page = String::new();
-        stream.read_to_string(&mut page).unwrap();
-        page
-    };
-    paths.iter().map(get).collect()
+    paths.iter().map(|path| crate::support::web::page(&server, path)).collect()
 }
 
 /// One run in one kind of storage.

@@ -22,6 +22,7 @@ mod disks;
 mod ended_runs;
 mod endings;
 mod evidence;
+mod failure_text;
 mod faults;
 mod flag_errors;
 mod flags;

@@ -22,7 +22,7 @@ pub(crate) fn check(data: &[u8]) -> bool {
             let has_passed =
                 matches!(target.end, TargetRunStatus::Passed | TargetRunStatus::NoFailure);
             assert!(!has_passed || !has_failure);
-            assert!(target.tests.is_sorted_by(|a, b| a.name < b.name));
+            assert!(target.tests.is_sorted_by(|a, b| a.id() < b.id()));
         }
     }
     std::fs::write(directory.path().join(CHECKSUMS_FILE), data).expect("a file can be written");

@@ -24,9 +24,9 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("multibeam-shards", &["model", "ginkgo", "run-format"]),
     ("multibeam-html", &[]),
     ("multibeam-run-dir", &["run-format"]),
-    ("multibeam-reader", &["model", "ginkgo", "run-format", "conformance", "run-dir"]),
-    ("multibeam-compare", &["model", "text", "reader", "html"]),
-    ("multibeam-grid", &["model", "text", "reader", "compare", "html"]),
+    ("multibeam-reader", &["model", "ginkgo", "run-format", "conformance", "run-dir", "evidence"]),
+    ("multibeam-compare", &["model", "text", "reader", "html", "run-format"]),
+    ("multibeam-grid", &["model", "text", "reader", "compare", "html", "run-format"]),
     (
         "multibeam-html-report",
         &["model", "ginkgo", "run-format", "text", "reader", "html", "compare", "evidence"],
@@ -161,7 +161,20 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "worker",
         ],
     ),
-    ("multibeam-live-view", &["ginkgo", "html", "model", "reader", "run-format", "runs", "shards"]),
+    (
+        "multibeam-live-view",
+        &[
+            "compare",
+            "ginkgo",
+            "html",
+            "model",
+            "reader",
+            "run-format",
+            "runs",
+            "shards",
+            "support",
+        ],
+    ),
     (
         "multibeam-web",
         &[
@@ -185,6 +198,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "html-report",
             "kubernetes",
             "model",
+            "reader",
             "redact",
             "rt",
             "run-dir",

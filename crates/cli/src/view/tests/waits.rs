@@ -65,18 +65,19 @@ fn specs_interrupted_by_a_cancel_are_one_line_and_not_failures() {
     let mut lost = status.targets[1].failures.remove(1);
     lost.lost = true;
     status.targets[1].failures.push(lost);
-    let text = summary(&status, None, Style::PLAIN);
+    let text = summary(&status, Style::PLAIN);
     let (_, after_table) = text.split_once("\n\n").unwrap();
     let expected = "\
-3 specs interrupted by the cancellation
-
-2 specs failed
+1 spec failed, 1 spec lost
   failed is broken
     fails in v1.36
-    no
-  interrupted two
+    | no
+
+  lost two
     fails in v1.35
-    Interrupted by User
+    | Interrupted by User
+
+3 specs interrupted by the cancellation
 
 run ";
     assert!(after_table.starts_with(expected), "{text}");

@@ -121,7 +121,7 @@ fn only_consecutive_failures_of_one_test_are_consistent() {
         same_message.path(),
         &[],
         1,
-        "1 test fails consistently\n  ✗ a\n  | late\n\n1 test fails for the first time\n  ✗ b\n",
+        "1 test fails consistently\n    - a\n    | late\n\n  1 test fails for the first time\n    - b\n",
     );
 }
 
@@ -177,7 +177,7 @@ fn the_html_report_says_why_a_run_did_not_pass_and_lists_flaky_tests() {
         "job/1/junit.xml",
         &junit("", &["a"]).replace("</testsuite>", "<testcase name='a'/></testsuite>"),
     );
-    assert!(page("job/1").contains("1 flaky test passed after a failed attempt:</p><ul><li>a<"));
+    assert!(page("job/1").contains("1 flaky test passed after a failed attempt</h3>"));
     write(home.path(), "job/1/finished.json", r#"{"timestamp":5,"passed":false}"#);
     write(home.path(), "empty.xml", "<testsuites/>");
     let report =

@@ -99,7 +99,8 @@ fn all_junit_files_of_a_directory_count_and_failures_link_to_its_page() {
         assert!(page.contains("1. late") && page.contains(">Failures</h2>"), "{path}");
         assert_eq!(run(home, &[path, "--html", "grid.html"]).0, 0);
         let grid = fs::read_to_string(home.join("grid.html")).unwrap();
-        assert!(grid.contains(&format!("href=\"{path}.html?find=second#failures\"")), "{path}");
+        let link = grid.split_once(&format!("href=\"{path}.html#")).expect(path).1;
+        assert!(page.contains(&format!("id=\"{}\"", link.split('"').next().unwrap())), "{path}");
     }
 }
 

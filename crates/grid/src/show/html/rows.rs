@@ -2,6 +2,9 @@
 
 use super::*;
 use crate::digest::TestDigest;
+use multibeam_reader::message::mask_variable_parts;
+use multibeam_reader::test::title;
+use multibeam_text::message::headline;
 
 /// In this many of the newest runs, equal results are never merged into one cell.
 const UNMERGED_RUNS: usize = 30;
@@ -54,7 +57,7 @@ fn target_table(
     let tests_failing_gate =
         BTreeSet::from_iter(blockers().flat_map(|blocker| &blocker.tests).map(String::as_str));
     let is_inconclusive = blockers().any(|blocker| blocker.verdict == Verdict::Unknown);
-    let kind = |row: &Row<'_>| digests.iter().find(|entry| entry.test == row.name);
+    let kind = |row: &Row<'_>| digests.iter().find(|entry| entry.id() == row.id());
     // Ignore broken runs, in which most tests failed because of the environment. Outcomes greater than `Passed` are
     // failures and retries.
     let has_failed = |row: &&Row<'_>| {
@@ -77,7 +80,7 @@ fn target_table(
             th scope="row" { "Whole run" }
             td { (series.good_run_count()) " of " (series.ended_run_count()) " good" (gate_mark(is_inconclusive)) }
             td {}
-            @for run in runs { (run_state_cell(run, link)) }
+            @for index in 0..runs.len() { (run_state_cell(series, index, link)) }
         }
         @for row in &shown { (test_row(index, series, row, (kind(row), stopped.contains(row.name), tests_failing_gate.contains(row.name)), runs, link)) }
     };
@@ -107,7 +110,7 @@ fn never_failed_table(series: &Series<'_>, tests: &[&Row<'_>]) -> Markup {
     let rows = html! {
         @for row in tests {
             tr.test data-sig=(sig(row.name)) data-seconds=(newest_seconds(series, row)) {
-                th scope="row" data-find { (escape_unprintable(row.name)) }
+                th scope="row" { (escape_unprintable(&title(row.name, row.occurrence))) }
                 td { (duration_sparkline(durations_in_seconds(series, row).take(SHORT_SPARKLINE_POINTS))) }
             }
         }
@@ -125,16 +128,22 @@ fn newest_seconds(series: &Series<'_>, row: &Row<'_>) -> String {
     format!("{:.3}", durations_in_seconds(series, row).flatten().next().unwrap_or_default())
 }
 
-fn run_state_cell(run: &ColumnHeader<'_>, link: ReportUrlLookup<'_>) -> Markup {
+fn run_state_cell(series: &Series<'_>, index: usize, link: ReportUrlLookup<'_>) -> Markup {
+    let run = &series.runs[index];
     let state = match run.state {
         RunState::Running => CellState::Running,
         RunState::Good => CellState::Passed,
+        RunState::Flaky => CellState::Flaky,
         RunState::Failed => CellState::Failed,
         RunState::Incomplete(_) if run.ended_failed() => CellState::Failed,
         RunState::Incomplete(_) => CellState::Interrupted,
         RunState::Broken(_) => CellState::Lost,
     };
-    state_cell(state, link(run.column, None).as_deref())
+    let mut flakes = series.tests.iter().filter(|row| {
+        run.state == RunState::Flaky && row.outcome_at(index) == CellOutcome::Retried
+    });
+    let url = flakes.next().map_or_else(|| link(run.column), |row| test_url(row, index, run, link));
+    state_cell(state, url.as_deref())
 }
 
 fn test_row(
@@ -148,14 +157,17 @@ fn test_row(
     let failed =
         (0..series.runs.len()).filter(|index| row.outcome_at(*index) == CellOutcome::Failed);
     let failed = failed.filter(|index| series.runs[*index].is_counted());
-    let message =
-        failed.clone().next().and_then(|run| row.normalized_message(run)).unwrap_or_default();
+    let message = failed.clone().next().map_or_else(String::new, |run| match row.cause(run) {
+        Some(cause) => cause.title.clone(),
+        None => mask_variable_parts(row.message(run).unwrap_or_default()),
+    });
+    let cause = digest.and_then(|digest| digest.cause.as_ref());
     let description = match digest {
         Some(digest) if has_stopped => format!("{}; no longer runs", words::describe_test(digest)),
         Some(digest) => words::describe_test(digest),
         None if has_stopped => "no longer runs".to_owned(),
         None if row.flakes == 0 => "failed in earlier runs".to_owned(),
-        None => format!("failed {} of {} times", row.flakes, row.results),
+        None => format!("flaky: failed {} of {} times", row.flakes, row.results),
     };
     let flake_percent = 100.0 * row.flakes as f64 / row.results.max(1) as f64;
     let state = match digest.map(|entry| entry.kind) {
@@ -169,12 +181,18 @@ fn test_row(
         None => CellState::Missing,
     };
     html! {
-        tr.test.gate[fails_gate] id={ "test-" (target) "-" (row_index(series, row.name).unwrap_or_default()) }
-            data-failures=(failed.clone().count()) data-sig=(sig(row.name)) data-message=(escape_unprintable(message))
+        tr.test.gate[fails_gate] id={ "test-" (target) "-" (series.row(row.id()).map_or(0, |(index, _)| index)) }
+            data-failures=(failed.clone().count()) data-sig=(sig(row.name)) data-message=(escape_unprintable(&message))
             data-flakes=(format!("{flake_percent:.1}")) data-seconds=(newest_seconds(series, row))
         {
-            th scope="row" data-find { (escape_unprintable(row.name)) }
-            td data-find { (badge(state, &description)) (gate_mark(fails_gate)) }
+            th scope="row" { (escape_unprintable(&title(row.name, row.occurrence))) }
+            td {
+                (badge(state, &description)) (gate_mark(fails_gate))
+                @if let Some(cause) = cause { div.muted { "Cause: " (escape_unprintable(&cause.title)) } }
+                @if let Some(flake) = digest.filter(|digest| digest.kind == TestClassification::Flaky) {
+                    div.muted { (escape_unprintable(&headline(&flake.message))) }
+                }
+            }
             td { (duration_sparkline(durations_in_seconds(series, row))) }
             (result_cells(row, runs, link))
         }
@@ -182,8 +200,8 @@ fn test_row(
 }
 
 /// The result cells of a test. In older runs, adjacent equal results are merged into one wide cell, to keep the page
-/// small. Failures are never merged, because each links to its run's report.
-fn result_cells(row: &Row<'_>, runs: &[ColumnHeader<'_>], link: ReportUrlLookup<'_>) -> Markup {
+/// small. Failures and flakes are never merged, because each links to its run's report.
+fn result_cells<'a>(row: &Row<'a>, runs: &[ColumnHeader<'a>], link: ReportUrlLookup<'_>) -> Markup {
     let state = |outcome| match outcome {
         CellOutcome::Nothing => CellState::Missing,
         CellOutcome::Skipped => CellState::Skipped,
@@ -195,7 +213,7 @@ fn result_cells(row: &Row<'_>, runs: &[ColumnHeader<'_>], link: ReportUrlLookup<
     let outcomes: Vec<CellOutcome> = row.outcomes().take(runs.len()).collect();
     let mut index = 0;
     let (newest, older) = outcomes.split_at(outcomes.len().min(UNMERGED_RUNS));
-    let older = older.chunk_by(|a, b| a == b && *a != CellOutcome::Failed);
+    let older = older.chunk_by(|a, b| a == b && *a <= CellOutcome::Passed);
     let parts = newest.chunks(1).chain(older).map(|part| {
         let from = index;
         index += part.len();
@@ -204,9 +222,9 @@ fn result_cells(row: &Row<'_>, runs: &[ColumnHeader<'_>], link: ReportUrlLookup<
     html! {
         @for (from, part) in parts {
             @match part {
-                [CellOutcome::Failed] => {
-                    @let state = if runs[from].is_counted() { CellState::Failed } else { CellState::Lost };
-                    (state_cell(state, link(runs[from].column, Some(row.name)).as_deref()))
+                [outcome @ (CellOutcome::Failed | CellOutcome::Retried)] => {
+                    @let state = if runs[from].is_counted() { state(*outcome) } else { CellState::Lost };
+                    (state_cell(state, test_url(row, from, &runs[from], link).as_deref()))
                 }
                 [outcome] => (state_cell(state(*outcome), None)),
                 _ => td class=(state(part[0]).class()) colspan=(part.len()) {

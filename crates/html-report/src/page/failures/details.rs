@@ -1,181 +1,287 @@
-//! Renders the details of one failure in the HTML report.
+//! Renders a test with its attempts in the HTML report.
 
-use multibeam_compare::show::words::{describe_explanation, describe_history};
-use multibeam_compare::{FailingSpec, FailureGroup};
-use multibeam_html::{Markup, State, badge, code_block, definition_list, html};
+use multibeam_run_format::cause::Cause;
+use std::collections::{BTreeMap, BTreeSet};
+
+use multibeam_compare::show::words::{describe_explanation, describe_trends};
+use multibeam_compare::{Comparison, FailingSpec, FailureGroup};
+use multibeam_html::{
+    Markup, badge, code_block, collapsible, command_block, definition_list, html, log_block,
+};
 use multibeam_model::spec_text::collapse_white_space;
+use multibeam_reader::attempt::Attempt;
+use multibeam_reader::output::{AttemptText, Event, Log};
+use multibeam_reader::plugins::is_plugin_test;
+use multibeam_reader::{Outcome, TargetRun, Test, TestRole};
+use multibeam_text::release::upstream_release;
 use multibeam_text::shell::flag_with_value;
-use multibeam_text::{escape_unprintable, format_byte_size};
+use multibeam_text::{count, escape_unprintable, format_byte_size, join_with_and};
 
 use super::evidence;
-use crate::causes::CauseMember;
-use crate::clusters::cluster_of;
-use crate::input::{Run, Target};
-use crate::log::{Event, Log};
+use crate::input::ReportInput;
 use crate::page::budget::SizeBudget;
-use crate::page::formatting::{format_duration, format_time, join_with_and};
-use crate::reading::{ExecutionOutcome, Failure, SpecExecution};
+use crate::page::formatting::{describe_failed_step, format_duration, format_time, state_of};
 use crate::source;
-use multibeam_run_format::TargetJson;
 
-/// Renders a failed spec, with as much detail as `budget` allows. `shown_message` is already displayed above, and is
-/// not repeated.
-pub(super) fn render_failed_spec(
-    run: &Run,
-    shown_message: Option<&str>,
-    member: &CauseMember<'_>,
-    comparison: Option<(&FailureGroup, &FailingSpec)>,
-    (id, is_open): (&str, bool),
-    budget: &mut SizeBudget,
-) -> Markup {
-    let mut parts = Vec::new();
-    for (index, failure) in &member.failures {
-        let Some(max_bytes) = budget.next_share() else { continue };
-        let part = failure_in_target(
-            run,
-            *index,
-            failure,
-            shown_message == Some(failure.message.as_str()),
-            max_bytes,
-        );
-        budget.spend(part.0.len());
-        parts.push((*index, part));
-    }
-    let state = badge(State::Failed, &member.failures[0].1.state);
-    if parts.is_empty() {
-        return html! { p.failure id=(id) { (state) " " span data-find="" { (escape_unprintable(member.name)) } } };
-    }
-    let (index, _) = member.failures[0];
-    let header = html! {
-        (conformance_requirement(&run.targets[index], member.name))
-        @if let Some((group, spec)) = comparison { (render_comparison(run, group, spec)) }
-    };
-    let footer = render_commands(run, &run.targets[index], member.name);
-    budget.spend(header.0.len() + footer.0.len());
-    let has_several_targets = run.targets.len() > 1;
-    html! {
-        details.failure id=(id) open[is_open] {
-            summary { (state) " " span data-find="" { (escape_unprintable(member.name)) } }
-            div {
-                (header)
-                @for (index, part) in &parts {
-                    @if has_several_targets { h4 { (escape_unprintable(&run.summary.targets[*index].name)) } }
-                    (part)
+/// The fewest bytes that an attempt, or one of its failures, gets. Those that do not fit are left out.
+const MIN_PART_BYTES: usize = 600;
+
+/// Renders the tests of a report, within its size.
+pub(super) struct Details<'a> {
+    run: &'a ReportInput,
+    /// How each failing spec did in other targets and earlier runs, by its id and target.
+    comparisons: BTreeMap<((&'a str, u32), &'a str), (&'a FailureGroup, &'a FailingSpec)>,
+    budget: SizeBudget,
+    /// The bytes that are left for names.
+    name_bytes: usize,
+    is_expanded: bool,
+    /// A suite node can be in several groups. Only the first has its anchor.
+    anchors: BTreeSet<String>,
+    without_details: usize,
+    unnamed: usize,
+}
+
+impl<'a> Details<'a> {
+    pub(super) fn new(
+        run: &'a ReportInput,
+        comparison: Option<&'a Comparison>,
+        budget: SizeBudget,
+        name_bytes: usize,
+        is_expanded: bool,
+    ) -> Self {
+        let mut comparisons = BTreeMap::new();
+        for group in comparison.iter().flat_map(|comparison| &comparison.groups) {
+            for spec in &group.specs {
+                for name in spec.other_names.iter().chain([&spec.spec]) {
+                    let keys = group
+                        .failing
+                        .iter()
+                        .map(|target| ((name.as_str(), spec.occurrence), target.as_str()));
+                    comparisons.extend(keys.map(|key| (key, (group, spec))));
                 }
-                (footer)
             }
+        }
+        Self {
+            run,
+            comparisons,
+            budget,
+            name_bytes,
+            is_expanded,
+            anchors: BTreeSet::new(),
+            without_details: 0,
+            unnamed: 0,
+        }
+    }
+
+    /// Renders a test of the target with this index, and these of its attempts.
+    pub(super) fn test(&mut self, index: usize, test: &Test, attempts: &[&Attempt]) -> Markup {
+        let target = &self.run.results.targets[index];
+        let id = Some(target.anchor(test)).filter(|anchor| self.anchors.insert(anchor.clone()));
+        let name = html! {
+            (badge(state_of(&test.outcome), test.outcome.label())) " " (escape_unprintable(&test.title()))
+            @if self.run.results.targets.len() > 1 { span.muted { " in " (escape_unprintable(&target.name)) } }
+        };
+        let Some(name_bytes) =
+            self.name_bytes.checked_sub(name.0.len() + super::NAME_MARKUP_BYTES / 2)
+        else {
+            self.unnamed += 1;
+            return html! {};
+        };
+        self.name_bytes = name_bytes;
+        let Some(max_bytes) = self.budget.next_share() else {
+            self.without_details += 1;
+            return html! { p.failure id=[id] { (name) } };
+        };
+        // Of the attempts of `MustPassRepeatedly`, those that passed say nothing.
+        let numbered = attempts.iter().zip(1..);
+        let telling =
+            Vec::from_iter(numbered.filter(|(attempt, number)| {
+                attempt.is_unsuccessful() || *number == attempts.len()
+            }));
+        let (omitted, shown) =
+            telling.split_at(telling.len().saturating_sub(max_bytes / MIN_PART_BYTES));
+        let noun = if test.role == TestRole::Test { "Attempt" } else { "Process" };
+        let content = html! {
+            (self.context(index, test))
+            @if !omitted.is_empty() { p.cut { (count(omitted.len(), "earlier attempt")) " left out; " (self.whole_text(index)) } }
+            @for (attempt, number) in shown {
+                @if attempts.len() > 1 {
+                    h4 { (noun) " " (number) " of " (attempts.len()) " " (badge(state_of(&attempt.outcome), attempt.outcome.label())) }
+                }
+                (self.attempt(index, test, attempt, max_bytes / shown.len()))
+            }
+            (self.commands(test))
+        };
+        self.budget.spend(content.0.len());
+        html! { details.failure id=[id] open[self.is_expanded] { summary { (name) } div { (content) } } }
+    }
+
+    /// Says what did not fit.
+    pub(super) fn omissions(&self) -> Markup {
+        html! {
+            @if self.without_details + self.unnamed > 0 {
+                p {
+                    "To keep this report small, " (count(self.without_details, "failure")) " here lack their details"
+                    @if self.unnamed > 0 { ", and " (self.unnamed) " more are not listed" }
+                    ". " code { "multibeam logs --failed" } " prints all of them."
+                }
+            }
+        }
+    }
+
+    /// Where the whole text of a target's failures is.
+    fn whole_text(&self, index: usize) -> String {
+        match self.run.summary.targets[index].dir.as_str() {
+            "" => "`multibeam logs` prints more".to_owned(),
+            directory => format!("all of it is in {directory}/e2e.log"),
+        }
+    }
+
+    /// Where a test is defined, what conformance requires of it, and how it did in other targets and earlier runs.
+    fn context(&self, index: usize, test: &Test) -> Markup {
+        let (target, text) =
+            (&self.run.results.targets[index], |text: &str| html! { (escape_unprintable(text)) });
+        let mut facts = vec![(
+            "Defined at",
+            source_link(test.defined_at.as_deref().unwrap_or_default(), target),
+        )];
+        if let Some(entry) = self
+            .run
+            .certificate(index)
+            .and_then(|list| list.listed.get(&collapse_white_space(&test.name)))
+        {
+            facts.extend([
+                ("Required since", text(&entry.since)),
+                ("Requirement", text(&entry.description)),
+            ]);
+        }
+        if let Some((group, spec)) = self.comparisons.get(&(test.id(), &*target.name)) {
+            if self.run.results.targets.len() > 1 {
+                let lists = [
+                    ("Fails in", &group.failing),
+                    ("Passes in", &group.passing),
+                    ("No result in", &group.undecided),
+                ];
+                facts.extend(lists.map(|(label, targets)| (label, text(&join_with_and(targets)))));
+                let words = group.cause.is_none().then(|| describe_explanation(group));
+                facts.extend(words.map(|words| {
+                    ("Explanation", text(&format!("{}: {}", words.headline, words.support)))
+                }));
+            }
+            facts.push(("Earlier runs", text(&describe_trends(&spec.history).join("; "))));
+        }
+        definition_list(&facts)
+    }
+
+    /// Renders an attempt in about `max_bytes`.
+    fn attempt(&self, index: usize, test: &Test, attempt: &Attempt, max_bytes: usize) -> Markup {
+        let (target, json, rest) = (
+            &self.run.results.targets[index],
+            &self.run.summary.targets[index],
+            self.whole_text(index),
+        );
+        let text = |text: &str| html! { (escape_unprintable(text)) };
+        let timing = html! {
+            @if let Some(at) = attempt.failed_at { (format_time(at)) " UTC, " }
+            @if let Some(span) = attempt.span {
+                "after " (format_duration(span.to.saturating_sub(span.from))) @if span.process > 0 { ", in process " (span.process) }
+            }
+        };
+        // The group of a failure shows the cause of its last attempt.
+        let is_grouped = test.outcome != Outcome::Flaked
+            && test.deciding_attempts().any(|other| std::ptr::eq(other, attempt));
+        let cause = attempt.cause.as_deref().filter(|_| !is_grouped);
+        let overview = definition_list(&[
+            (
+                "Cluster",
+                text(
+                    attempt
+                        .cluster
+                        .as_deref()
+                        .filter(|_| json.clusters.len() > 1)
+                        .unwrap_or_default(),
+                ),
+            ),
+            ("When", timing),
+            ("Time spent", text(&describe_failed_step(attempt).unwrap_or_default())),
+            ("Cause", text(&cause.map(Cause::headline).unwrap_or_default())),
+            ("Proof", text(&cause.map(|cause| cause.proof.join("; ")).unwrap_or_default())),
+            ("What to do", text(cause.map_or("", |cause| &cause.advice))),
+        ]);
+        let (failures, omitted) = attempt
+            .failures
+            .split_at(attempt.failures.len().min((max_bytes / MIN_PART_BYTES).max(1)));
+        let failure_bytes = max_bytes / failures.len().max(1);
+        html! {
+            @for (failure, number) in failures.iter().zip(1..) {
+                @if !failure.message.is_empty() {
+                    (log_block(if number == 1 { "Message" } else { "Then it failed again" }, &failure.message, failure_bytes / 3, &rest))
+                }
+                @if !failure.location.is_empty() {
+                    p { "At " (source_link(&failure.location, target)) @if !failure.node.is_empty() { ", in " (escape_unprintable(&failure.node)) } }
+                }
+                @if !failure.stack.trim().is_empty() { (collapsible("Stack", &log_block("Stack", &failure.stack, failure_bytes / 5, &rest))) }
+            }
+            @if !omitted.is_empty() { p.cut { (count(omitted.len(), "later failure")) " left out; " (escape_unprintable(&rest)) } }
+            (overview)
+            @if let Some(found) = target.evidence.for_attempt(&test.name, attempt) {
+                (evidence::render_evidence(found, target.evidence.observations(&test.name, attempt), &json.dir, max_bytes))
+            }
+            @if let Some(text) = &attempt.text {
+                (render_entries(text, max_bytes, &rest))
+                (render_steps(attempt, text, max_bytes))
+                (render_events(&text.events, text.more_events, max_bytes))
+                @if !text.log.is_empty() { (code_block("Log", &format_log(&text.log.excerpt(max_bytes / 4), &rest))) }
+            } @else if attempt.span.is_some() {
+                p.cut { "Its stack and output are left out; " (escape_unprintable(&rest)) }
+            }
+        }
+    }
+
+    /// The shell commands that rerun a spec and print its log.
+    fn commands(&self, test: &Test) -> Markup {
+        // Suite nodes and plugin tests cannot be run individually, and a shell argument cannot contain NUL.
+        let is_spec =
+            test.role == TestRole::Test && !is_plugin_test(&test.name) && !test.name.contains('\0');
+        let Some(commands) =
+            self.run.commands.as_ref().filter(|commands| is_spec && !commands.again.is_empty())
+        else {
+            return html! {};
+        };
+        html! {
+            @if test.has_failed() { (command_block("Rerun this spec", &flag_with_value(&commands.again, &test.name))) }
+            (command_block("Show the full log", &flag_with_value(&commands.log, &test.name)))
         }
     }
 }
 
-/// The spec's entry in the list of conformance tests.
-fn conformance_requirement(target: &Target, name: &str) -> Markup {
-    let entry = target
-        .certificate
-        .as_ref()
-        .and_then(|certificate| certificate.listed.get(&collapse_white_space(name)));
-    let Some(entry) = entry else { return html! {} };
-    definition_list(&[
-        ("Required since", html! { (escape_unprintable(&entry.since)) }),
-        ("Requirement", html! { (escape_unprintable(&entry.description)) }),
-    ])
-}
-
-/// How a failed spec did in the other targets and in earlier runs.
-fn render_comparison(run: &Run, group: &FailureGroup, spec: &FailingSpec) -> Markup {
-    let names = |names: &[String]| html! { (escape_unprintable(&join_with_and(names))) };
-    let wording = describe_explanation(group);
-    let has_several_targets = run.targets.len() > 1;
-    let explained = html! { @if has_several_targets { (escape_unprintable(&wording.headline)) ": " (escape_unprintable(&wording.support)) } };
-    let earlier = html! { (escape_unprintable(&describe_history(spec).join("; "))) };
-    let none: &[String] = &[];
-    definition_list(&[
-        ("Fails in", names(if has_several_targets { &group.failing } else { none })),
-        ("Passes in", names(&group.passing)),
-        ("No result in", names(&group.undecided)),
-        ("Explanation", explained),
-        ("Earlier runs", earlier),
-    ])
-}
-
-/// Renders a failure in one target, in about `max_bytes`.
-fn failure_in_target(
-    run: &Run,
-    target_index: usize,
-    failure: &Failure,
-    is_message_shown: bool,
-    max_bytes: usize,
-) -> Markup {
-    let target = &run.targets[target_index];
-    let timing = html! {
-        @if failure.at != 0 { (format_time(failure.at)) " UTC" }
-        @if failure.took > 0 { ", after " (format_duration(failure.took)) }
-        @if failure.process > 0 { ", in process " (failure.process) }
-    };
-    let overview = definition_list(&[
-        ("Failed at", source_link(&failure.place, target)),
-        ("Defined at", source_link(&failure.source, target)),
-        (
-            "Cluster",
-            html! { (escape_unprintable(failure_cluster(&run.summary.targets[target_index], target, failure))) },
-        ),
-        ("When", timing),
-        (
-            "Time spent",
-            html! { (escape_unprintable(&failure.describe_failed_step().unwrap_or_default())) },
-        ),
-    ]);
-    let directory = &run.summary.targets[target_index].dir;
-    let (kept, omitted) =
-        failure.message.split_at(failure.message.floor_char_boundary(max_bytes / 3));
-    let message = format_log(
-        &Log { after: kept.to_owned(), left_after: omitted.len(), ..Log::default() },
-        directory,
-    );
-    let mut log = failure.log.clone();
-    log.shrink(max_bytes / 4);
-    html! {
-        (overview)
-        @if !is_message_shown && !message.is_empty() { (code_block("Message", &message)) }
-        @if let Some(failure_evidence) = target.evidence.for_failure(failure) { (evidence::render_evidence(failure_evidence, target.evidence.observations(failure), directory, max_bytes)) }
-        (render_steps(failure, max_bytes))
-        (render_events(&failure.events, failure.more_events, max_bytes))
-        @if !log.is_empty() { (code_block("Log", &format_log(&log, directory))) }
-    }
-}
-
-/// The cluster on which the failure happened; empty unless the target has several.
-fn failure_cluster<'a>(summary: &'a TargetJson, target: &Target, failure: &Failure) -> &'a str {
-    let is_this_failure = |execution: &&SpecExecution| {
-        execution.how == ExecutionOutcome::Failed
-            && execution.name == failure.name
-            && (execution.from..=execution.to).contains(&failure.at)
-    };
-    let execution =
-        target.reported.ran.iter().find(is_this_failure).filter(|_| summary.clusters.len() > 1);
-    execution.and_then(|execution| cluster_of(summary, execution)).unwrap_or_default()
-}
-
 /// A file and line, with a link if it is in Kubernetes' source.
-fn source_link(location: &str, target: &Target) -> Markup {
-    match target.tag.as_deref().and_then(|tag| source::github_url(location, tag)) {
+fn source_link(location: &str, target: &TargetRun) -> Markup {
+    let tag = target.version.as_deref().and_then(upstream_release);
+    match tag.and_then(|tag| source::github_url(location, &tag)) {
         Some(url) => html! { a href=(url) { (escape_unprintable(location)) } },
         None => html! { (escape_unprintable(location)) },
     }
 }
 
+fn render_entries(text: &AttemptText, max_bytes: usize, rest: &str) -> Markup {
+    let more = (text.more_entries > 0).then(|| format!("… and {} more; {rest}", text.more_entries));
+    let lines = Vec::from_iter(text.entries.iter().map(ToString::to_string).chain(more));
+    html! { @if !lines.is_empty() { (log_block("Report entries", &lines.join("\n"), max_bytes / 6, rest)) } }
+}
+
 /// Lists the spec's steps, and marks the one that failed.
-fn render_steps(failure: &Failure, max_bytes: usize) -> Markup {
+fn render_steps(attempt: &Attempt, text: &AttemptText, max_bytes: usize) -> Markup {
     // Allow about 300 bytes per step, and keep the last steps.
     let max_steps = max_bytes / 300;
-    let first_shown = failure.steps.len().saturating_sub(max_steps);
-    let steps = &failure.steps[first_shown..];
-    let Some(first) = failure.steps.first() else { return html! {} };
-    let failed_index = failure.failed_step();
+    let first_shown = text.steps.len().saturating_sub(max_steps);
+    let steps = &text.steps[first_shown..];
+    let Some(first) = text.steps.first() else { return html! {} };
+    let failed_index = attempt.failed_at.and_then(|at| text.step_at(at));
     html! {
         figure.block {
             figcaption { "Steps" }
-            ol.steps start=(first_shown + failure.more_steps + 1) {
+            ol.steps start=(first_shown + text.more_steps + 1) {
                 @for (step, index) in steps.iter().zip(first_shown..) {
                     li.at[failed_index == Some(index)] {
                         time { "+" (format_duration(step.at - first.at)) } " " (escape_unprintable(&step.text))
@@ -204,17 +310,10 @@ fn render_events(events: &[Event], omitted: usize, max_bytes: usize) -> Markup {
 }
 
 /// Formats a log, noting how much was truncated and where the full text is.
-fn format_log(log: &Log, directory: &str) -> String {
-    let truncation_note = |bytes: usize| match directory {
-        "" => format!("[{} left out]", format_byte_size(bytes as u64)),
-        directory => {
-            format!(
-                "[{} left out; all of it is in {directory}/e2e.log]",
-                format_byte_size(bytes as u64)
-            )
-        }
-    };
-    let mut text = String::with_capacity(log.len() + 200);
+fn format_log(log: &Log, rest: &str) -> String {
+    let truncation_note =
+        |bytes: usize| format!("[{} left out; {rest}]", format_byte_size(bytes as u64));
+    let mut text = String::with_capacity(log.before.len() + log.after.len() + 200);
     if log.left_before > 0 {
         text += &(truncation_note(log.left_before) + "\n");
     }
@@ -229,22 +328,4 @@ fn format_log(log: &Log, directory: &str) -> String {
             + &truncation_note(log.left_after));
     }
     text
-}
-
-/// Renders the shell commands that rerun a spec and print its log.
-fn render_commands(run: &Run, target: &Target, name: &str) -> Markup {
-    let Some(commands) = run.commands.as_ref().filter(|commands| !commands.again.is_empty()) else {
-        return html! {};
-    };
-    // Suite nodes and plugin tests cannot be run individually, and a shell argument cannot contain NUL.
-    if target.reported.outcomes.suite_nodes.contains(name)
-        || multibeam_reader::plugins::is_plugin_test(name)
-        || name.contains('\0')
-    {
-        return html! {};
-    }
-    html! {
-        (code_block("Rerun this spec", &flag_with_value(&commands.again, name)))
-        (code_block("Show the full log", &flag_with_value(&commands.log, name)))
-    }
 }

@@ -3,9 +3,9 @@
 use multibeam_evidence::cause::FailureObservations;
 use multibeam_evidence::record::{EVIDENCE_FILE, Incident, Obstacle, Pod, Service};
 use multibeam_html::{Markup, definition_list, html};
+use multibeam_reader::evidence::FailureEvidence;
 use multibeam_text::{count, escape_unprintable, percent_encode_path};
 
-use crate::evidence::FailureEvidence;
 use crate::page::formatting::format_time;
 
 /// How many lines of each kind are shown. The evidence files have the rest.

@@ -1,5 +1,6 @@
 //! The Gantt chart of a run, with the planned schedule, lost attempts, and each cluster's disruptions.
 
+use crate::timeline::SpecExecution;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,10 +13,8 @@ use multibeam_text::escape_unprintable;
 
 use super::plan::{self, PlannedTimes};
 use super::{TargetSession, cluster_label};
-use crate::input::Run;
-use crate::page::FailureLinks;
+use crate::input::ReportInput;
 use crate::page::formatting::{count, format_time, to_duration};
-use crate::reading::{ExecutionOutcome, SpecExecution};
 
 /// How many incidents of nodes and system pods are shown.
 const MAX_INCIDENTS: usize = 200;
@@ -23,10 +22,9 @@ const MAX_INCIDENTS: usize = 200;
 /// Renders the chart for `part`, a set of sessions (Ginkgo runs, each on one cluster) with no long idle gap between
 /// them. `number` counts the report's charts from 1.
 pub(super) fn render_chart(
-    run: &Run,
+    run: &ReportInput,
     part: &[&TargetSession<'_>],
     number: usize,
-    links: &FailureLinks<'_>,
 ) -> Markup {
     let (from, to) = time_range(part);
     // All sessions of the same target and cluster share one lane of the chart.
@@ -50,7 +48,7 @@ pub(super) fn render_chart(
     let lanes = clusters.iter().zip(&names).zip(&plans).map(|((lane_sessions, name), plan)| Lane {
         name,
         note: lane_note(lane_sessions),
-        rows: process_rows(run, lane_sessions, plan.clone(), start, links),
+        rows: process_rows(run, lane_sessions, plan.clone(), start),
         marks: lane_sessions
             .iter()
             .flat_map(|entry| disruption_marks(&disruptions, part, entry, start))
@@ -67,7 +65,7 @@ pub(super) fn render_chart(
         p {
             "From " (format_time(start)) " to " (format_time(to)) " UTC. "
             @if planned_end > Some(end) { "The planned schedule extends beyond the chart. " }
-            span.on-screen { "Hover over a bar, or use the arrow keys, for details." }
+            span.on-screen { "Tap or hover over a bar, or use the arrow keys, for details." }
         }
         (timeline)
     }
@@ -85,7 +83,7 @@ struct ClusterDisruption<'a> {
 }
 
 /// All disruptions that the coordinator and the workers observed.
-fn collect_disruptions(run: &Run) -> Vec<ClusterDisruption<'_>> {
+fn collect_disruptions(run: &ReportInput) -> Vec<ClusterDisruption<'_>> {
     // Without an observed end, a disruption is shown until the run was resumed, or else indefinitely.
     let disruption =
         |cluster, from: Timestamp, to: Option<Timestamp>, has_duration: bool, description| {
@@ -113,7 +111,7 @@ fn collect_disruptions(run: &Run) -> Vec<ClusterDisruption<'_>> {
     });
     // Targets that share a cluster have the same incidents.
     let mut seen = BTreeSet::new();
-    let incidents = run.targets.iter().flat_map(|target| target.evidence.incidents());
+    let incidents = run.results.targets.iter().flat_map(|target| target.evidence.incidents());
     let incidents = incidents
         .filter(|(cluster, incident)| seen.insert((*cluster, incident.from, &incident.pod)))
         .take(MAX_INCIDENTS);
@@ -125,7 +123,10 @@ fn collect_disruptions(run: &Run) -> Vec<ClusterDisruption<'_>> {
 }
 
 /// Lists the disruptions that no chart shows, because nothing ran at that time or on that cluster.
-pub(super) fn uncharted_disruptions(run: &Run, parts: &[Vec<&TargetSession<'_>>]) -> Markup {
+pub(super) fn uncharted_disruptions(
+    run: &ReportInput,
+    parts: &[Vec<&TargetSession<'_>>],
+) -> Markup {
     let mut uncharted = collect_disruptions(run);
     uncharted
         .retain(|disruption| parts.iter().all(|part| nearest_session(part, disruption).is_none()));
@@ -219,11 +220,10 @@ fn lane_note(lane_sessions: &[&TargetSession<'_>]) -> String {
 
 /// A row for each process that ran or was planned.
 fn process_rows<'a>(
-    run: &Run,
+    run: &ReportInput,
     lane_sessions: &[&TargetSession<'a>],
     mut plan: PlannedTimes,
     start: i64,
-    links: &FailureLinks<'_>,
 ) -> Vec<Row<'a>> {
     let mut bars: BTreeMap<(u32, usize), Vec<Bar<'a>>> = BTreeMap::new();
     for entry in lane_sessions {
@@ -236,7 +236,7 @@ fn process_rows<'a>(
             let ran = lane
                 .ran
                 .iter()
-                .map(|ran| execution_bar(ran, start, critical.contains(&ran.position), links));
+                .map(|ran| execution_bar(ran, start, critical.contains(&ran.position)));
             let lost = lane.lost.iter().filter_map(|attempt| lost_attempt_bar(run, attempt, start));
             bars.entry((lane.process, nth)).or_default().extend(ran.chain(lost));
         }
@@ -259,7 +259,11 @@ fn process_rows<'a>(
 }
 
 /// The bar of a lost attempt, if its times are known.
-fn lost_attempt_bar<'a>(run: &Run, attempt: &'a LostAttemptJson, start: i64) -> Option<Bar<'a>> {
+fn lost_attempt_bar<'a>(
+    run: &ReportInput,
+    attempt: &'a LostAttemptJson,
+    start: i64,
+) -> Option<Bar<'a>> {
     let loss = run.timeline.lost_attempts.get(&attempt.attempt)?;
     Some(Bar {
         from: to_duration(loss.from.0 - start),
@@ -271,27 +275,14 @@ fn lost_attempt_bar<'a>(run: &Run, attempt: &'a LostAttemptJson, start: i64) -> 
     })
 }
 
-fn execution_bar<'a>(
-    execution: &'a SpecExecution,
-    start: i64,
-    is_critical: bool,
-    links: &FailureLinks<'_>,
-) -> Bar<'a> {
-    let state = match execution.how {
-        ExecutionOutcome::Passed => State::Passed,
-        ExecutionOutcome::Skipped => State::Skipped,
-        ExecutionOutcome::Failed => State::Failed,
-    };
-    let is_setup = execution.is_node && execution.how != ExecutionOutcome::Failed;
+fn execution_bar<'a>(execution: &'a SpecExecution, start: i64, is_critical: bool) -> Bar<'a> {
+    let is_setup = execution.is_node && matches!(execution.how, State::Passed | State::Skipped);
     Bar {
         from: to_duration(execution.from - start),
         to: to_duration(execution.to - start),
-        kind: if is_setup { BarKind::Setup } else { BarKind::Spec(state) },
+        kind: if is_setup { BarKind::Setup } else { BarKind::Spec(execution.how) },
         is_critical,
         text: Cow::Borrowed(&execution.name),
-        link: links
-            .get(&*execution.name)
-            .filter(|_| execution.how == ExecutionOutcome::Failed)
-            .cloned(),
+        link: execution.link.clone(),
     }
 }

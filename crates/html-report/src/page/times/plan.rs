@@ -1,6 +1,7 @@
 //! Compares the planned schedule with the actual times, for the timeline in the HTML report. A group is a single spec
 //! or an Ordered container, and a session is one Ginkgo run on one cluster.
 
+use crate::timeline::SpecExecution;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -11,10 +12,8 @@ use multibeam_run_format::run_json::timestamp_from_go;
 use multibeam_text::escape_unprintable;
 
 use super::{MAX_LISTED_SPECS, TargetSession, linked_name};
-use crate::input::Run;
-use crate::page::FailureLinks;
+use crate::input::ReportInput;
 use crate::page::formatting::format_duration;
-use crate::reading::SpecExecution;
 
 const MILLISECOND: i64 = 1_000_000;
 
@@ -25,7 +24,7 @@ const MIN_OVERRUN: i64 = 1000 * MILLISECOND;
 pub(super) type PlannedTimes = BTreeMap<u32, Vec<(i64, i64)>>;
 
 /// The planned schedule for a session's target and cluster.
-pub(super) fn for_session(run: &Run, entry: &TargetSession<'_>) -> PlannedTimes {
+pub(super) fn for_session(run: &ReportInput, entry: &TargetSession<'_>) -> PlannedTimes {
     let mut plan = PlannedTimes::new();
     let Some(started) = entry.target.started else { return plan };
     let to_nanos =
@@ -41,18 +40,21 @@ pub(super) fn for_session(run: &Run, entry: &TargetSession<'_>) -> PlannedTimes 
 }
 
 /// The planned groups of a target; none if the plan was mostly based on guessed durations.
-fn planned_groups<'a>(run: &'a Run, target: &'a str) -> impl Iterator<Item = &'a PlannedSpan> {
+fn planned_groups<'a>(
+    run: &'a ReportInput,
+    target: &'a str,
+) -> impl Iterator<Item = &'a PlannedSpan> {
     let summary = run.summary.targets.iter().find(|summary| summary.name == target);
     let is_guess = summary.and_then(|summary| summary.planned).is_some_and(|plan| plan.is_guess());
     run.timeline.planned.iter().filter(move |group| !is_guess && group.target == target)
 }
 
 /// The specs that exceeded their planned duration the most.
-pub(super) fn late_specs_table(run: &Run, links: &FailureLinks<'_>) -> Markup {
+pub(super) fn late_specs_table(run: &ReportInput, ran: &[Vec<SpecExecution>]) -> Markup {
     let mut late = Vec::new();
-    for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
+    for (summary, ran) in run.summary.targets.iter().zip(ran) {
         let ran: BTreeMap<String, &SpecExecution> =
-            target.reported.ran.iter().map(|ran| (collapse_white_space(&ran.name), ran)).collect();
+            ran.iter().map(|ran| (collapse_white_space(&ran.name), ran)).collect();
         for group in planned_groups(run, &summary.name) {
             let specs =
                 group.specs.iter().filter_map(|spec| ran.get(&collapse_white_space(spec)).copied());
@@ -72,7 +74,7 @@ pub(super) fn late_specs_table(run: &Run, links: &FailureLinks<'_>) -> Markup {
         @for (actual, planned, specs, target) in late.iter().take(MAX_LISTED_SPECS) {
             tr {
                 th scope="row" {
-                    (linked_name(specs[0], links)) @if specs.len() > 1 { " (and " (specs.len() - 1) " more)" }
+                    (linked_name(specs[0])) @if specs.len() > 1 { " (and " (specs.len() - 1) " more)" }
                 }
                 td.number { (format_duration(*actual)) }
                 td.number { (format_duration(*planned)) }

@@ -11,7 +11,7 @@ use multibeam_kubernetes::plugins::{
     PluginDeployment, PluginPod, PluginPodError, PluginPodEvent, PluginResultFiles,
 };
 use multibeam_model::outcome::Verdict;
-use multibeam_reader::{TargetRunStatus, TestRole, plugins::read};
+use multibeam_reader::{TargetRunStatus, plugins::read};
 use multibeam_run_format::layout::is_single_path_component;
 use multibeam_run_format::plugins::{
     JOB_NODE_NAME, LOGS, PARTIAL_RESULTS_DIR, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson, PodJson,
@@ -99,10 +99,7 @@ impl PluginRun<'_> {
             .await
             .map_err(io::Error::other)?;
         let count_tests = |failed| {
-            let counted = results
-                .tests
-                .iter()
-                .filter(|test| test.role == TestRole::Test || test.has_failed());
+            let counted = results.tests.iter().filter(|test| test.is_counted());
             u32::try_from(counted.filter(|test| test.outcome.failed() == failed).count())
                 .unwrap_or(u32::MAX)
         };

@@ -209,9 +209,13 @@ fn merge_job_files(
         );
         summary.add(target, &merged_target);
         for part in &merged_target.used {
-            if let Err(error) =
-                write::merge_part_triage(&mut triage, target, *part, &inputs.job_dirs)
-            {
+            if let Err(error) = write::merge_part_triage(
+                &mut triage,
+                target,
+                *part,
+                &inputs.job_dirs,
+                &summary.clusters,
+            ) {
                 read_errors.push(error.to_string());
             }
         }

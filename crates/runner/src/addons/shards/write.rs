@@ -106,13 +106,14 @@ pub(super) fn copy_unmerged_files(job: &Job, from: &Path, run_dir: &Path) -> Res
     copy_tree(from, &to, &is_unmerged).map_err(|error| write_error(&to, error))
 }
 
-/// Adds the triage (classification of failures) of one part to `merged`. Target names and paths are rewritten for the
-/// merged run.
+/// Adds the triage (classification of failures) of one part to `merged`. Names and paths are rewritten for the merged
+/// run, those of `clusters` as in its summary.
 pub(super) fn merge_part_triage(
     merged: &mut Triage,
     target: &MergedTarget<'_>,
     part: usize,
     job_dirs: &[PathBuf],
+    clusters: &[(usize, String, String)],
 ) -> Result<(), Error> {
     let part = &target.parts[part];
     let Triage {
@@ -148,12 +149,13 @@ pub(super) fn merge_part_triage(
     }));
     for mut skips in skips_unchecked.into_iter().filter(|skips| is_this_target(&skips.target)) {
         skips.target.clone_from(&target.name);
-        let mut existing = merged.skips_unchecked.iter_mut();
-        match existing.find(|entry| entry.target == skips.target && entry.cluster == skips.cluster)
+        // The newest entry is that of this target.
+        if let Some((.., renamed)) =
+            clusters.iter().rfind(|(job, name, _)| (*job, name) == (part.job, &skips.cluster))
         {
-            Some(existing) => existing.specs += skips.specs,
-            None => merged.skips_unchecked.push(skips),
+            skips.cluster.clone_from(renamed);
         }
+        merged.skips_unchecked.push(skips);
     }
     retry_tallies.retain(|tally| is_this_target(&tally.target));
     for tally in &mut retry_tallies {

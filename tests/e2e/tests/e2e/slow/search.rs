@@ -7,6 +7,7 @@ mod gate;
 mod ginkgo;
 mod interruptions;
 mod options;
+mod outputs;
 mod secrets;
 mod services;
 mod signals;

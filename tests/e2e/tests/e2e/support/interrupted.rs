@@ -247,8 +247,10 @@ impl Case {
             assert_eq!(headline.contains(&part), count(label) > 0, "{headline}: {context}");
         }
         let also = if nodes > 0 { "," } else { " failed" };
-        let title = format!("\n{}{also}", counted(failures, "spec"));
-        assert!(output.stdout.contains(&title) || failures == 0, "{context}");
+        for (label, after) in [("failed", also), ("lost", " lost")] {
+            let title = format!("{}{after}", counted(count(label), "spec"));
+            assert!(output.stdout.contains(&title) || count(label) == 0, "{context}");
+        }
         if failures == 0 {
             assert!(!output.stdout.contains("spec failed"), "{context}");
             assert_eq!(results.target("t")["lostAttempts"], json!([]), "{context}");

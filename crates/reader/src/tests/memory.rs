@@ -4,7 +4,7 @@ use std::io::{BufReader, Read};
 
 use multibeam_fixtures::process::{peak_kib, ran_in_child};
 
-use multibeam_reader::formats::ginkgo;
+use crate::own::TargetReport;
 
 const SPECS: usize = 32;
 const OUTPUT: u64 = 2 << 20;
@@ -26,8 +26,11 @@ fn slow_captured_output_is_skipped() {
         file = Box::new(file.chain(spec));
     }
     let file = BufReader::new(file.chain(&b"]}]"[..]));
-    let outcomes = ginkgo::read(file).unwrap();
-    assert_eq!(outcomes.specs.len() - outcomes.suite_nodes.len(), SPECS);
+    let mut report = TargetReport::read(file, &Default::default()).unwrap();
+    assert_eq!(
+        report.0.take_tests().iter().filter(|test| test.name.parse::<usize>().is_ok()).count(),
+        SPECS
+    );
     let peak = peak_kib();
     assert!(peak < LIMIT_KIB, "the peak was {peak} KiB");
 }

@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use multibeam_text as text;
+use crate::safe::sanitize_line;
+use crate::table::Table;
+use crate::width::{fit_to_width, width};
 
 /// How to write lines as text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -25,7 +27,7 @@ impl Style {
 }
 
 /// A table as text, with a dimmed header.
-pub fn paint_table(table: &text::Table, style: Style) -> String {
+pub fn paint_table(table: &Table, style: Style) -> String {
     let roles = [Role::Dim].into_iter().chain(std::iter::repeat(Role::Plain));
     roles
         .zip(table.lines())
@@ -95,7 +97,7 @@ impl Line {
 
     /// Appends a span.
     pub fn push(&mut self, role: Role, text: &str) {
-        self.0.push((role, text::sanitize_line(text)));
+        self.0.push((role, sanitize_line(text)));
     }
 
     /// Appends the spans of another line.
@@ -105,7 +107,7 @@ impl Line {
 
     /// The display width, in columns.
     pub fn width(&self) -> usize {
-        self.0.iter().map(|(_, text)| text::width(text)).sum()
+        self.0.iter().map(|(_, text)| width(text)).sum()
     }
 
     /// Truncates the line to `max_width` columns.
@@ -116,14 +118,14 @@ impl Line {
         let mut remaining = max_width;
         let mut out = Vec::new();
         for (role, span) in self.0 {
-            let width = text::width(&span);
-            if width < remaining {
-                remaining -= width;
+            let columns = width(&span);
+            if columns < remaining {
+                remaining -= columns;
                 out.push((role, span));
             } else {
                 // The line continues after this span. Pad the span so that it overflows, and gets an ellipsis even if
                 // it would fit exactly.
-                let cut = text::fit_to_width(&format!("{span}  "), remaining);
+                let cut = fit_to_width(&format!("{span}  "), remaining);
                 out.push((role, cut));
                 break;
             }
@@ -132,7 +134,7 @@ impl Line {
     }
 
     /// Appends `right`, right-aligned in a line of `max_width` columns. If both do not fit, `right` is omitted.
-    pub(crate) fn append_right_aligned(mut self, right: Self, max_width: usize) -> Self {
+    pub fn append_right_aligned(mut self, right: Self, max_width: usize) -> Self {
         let (left_width, right_width) = (self.width(), right.width());
         if left_width + 2 + right_width <= max_width {
             self.push(Role::Plain, &" ".repeat(max_width - left_width - right_width));

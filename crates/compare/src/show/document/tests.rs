@@ -1,22 +1,16 @@
 //! Tests that the HTML page shows the whole comparison, and escapes text from reports.
 
-use multibeam_model::outcome::SpecState;
+use multibeam_reader::{Outcome, Run};
 use proptest::prelude::*;
 
-use super::super::fixture;
+use super::super::fixture::{self, failed, run, spec, target_with};
 use super::*;
 use crate::compare::compare;
-use multibeam_reader::outcomes::{Outcome, Run, Target};
 
 fn hostile(text: &str) -> Run {
-    let mut target = Target { name: text.to_owned(), ..Target::default() };
-    target.labels.insert(text.to_owned(), text.to_owned());
-    let failed = Outcome::Failed { state: SpecState::Failed, message: text.to_owned() };
-    target.add(text.to_owned(), failed);
-    let mut other = Target { name: format!("{text}2"), ..Target::default() };
-    other.add(text.to_owned(), Outcome::Passed);
-    other.add(format!("{text}3"), Outcome::Flaked);
-    Run { id: text.to_owned(), started: 0, targets: vec![target, other] }
+    let target = target_with(text, &[(text, text)], vec![failed(text, text)]);
+    let tests = vec![spec(text, Outcome::Passed), spec(&format!("{text}3"), Outcome::Flaked)];
+    run(text, 0, vec![target, target_with(&format!("{text}2"), &[], tests)])
 }
 
 #[test]

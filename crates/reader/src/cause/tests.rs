@@ -5,9 +5,15 @@ use multibeam_evidence::cause::FailureObservations;
 use multibeam_evidence::record::{Evidence, FailedSpecEvidence};
 use serde_json::{Value, from_value};
 
-use super::{Cause, FailureCategory, RecognizedCause, find_proven_cause, known_cause};
-use crate::log::Log;
-use crate::reading::Failure;
+use super::explain;
+use crate::attempt::{Attempt, AttemptFailure};
+use crate::outcome::Outcome;
+use crate::output::AttemptText;
+
+fn failed_attempt(message: &str) -> Attempt {
+    let failure = AttemptFailure { message: message.to_owned(), ..AttemptFailure::default() };
+    Attempt::new(Outcome::failure(multibeam_model::SpecState::Failed), vec![failure])
+}
 
 /// Loads each fault fixture, with its file name.
 fn faults() -> Vec<(String, Value)> {
@@ -27,13 +33,11 @@ fn cause_title(failed: &Value, cluster: &Value) -> Option<String> {
         [failed, cluster].map(|part| from_value(part.clone()).unwrap());
     let (spec, cluster): (FailedSpecEvidence, Evidence) =
         (from_value(failed["spec"].clone()).unwrap(), from_value(cluster.clone()).unwrap());
-    let text = |key: &str| failed[key].as_str().unwrap().to_owned();
-    let failure = Failure {
-        name: spec.name.clone(),
-        message: text("message"),
-        at: failed["at"].as_i64().unwrap(),
-        log: Log { before: text("log"), ..Log::default() },
-        ..Failure::default()
+    let log = failed["log"].as_str().unwrap();
+    let attempt = Attempt {
+        failed_at: failed["at"].as_i64(),
+        text: Some(Box::new(AttemptText::from_log(log, log.len(), 0))),
+        ..failed_attempt(failed["message"].as_str().unwrap())
     };
     let observations = FailureObservations {
         spec: &spec,
@@ -42,7 +46,7 @@ fn cause_title(failed: &Value, cluster: &Value) -> Option<String> {
         requirement_checks: &cluster_requirements.requirement_checks,
         suspected_faults: None,
     };
-    find_proven_cause(&failure, Some(observations), true).map(|cause| cause.title)
+    explain(&spec.name, &attempt, Some(observations), true).map(|cause| cause.title)
 }
 
 #[test]
@@ -114,24 +118,9 @@ fn a_fault_that_was_fixed_before_a_spec_started_is_not_its_cause() {
 }
 
 #[test]
-fn the_legacy_sign_field_of_a_cause_is_still_readable() {
-    let sign = |message: &str| {
-        let diagnosis =
-            known_cause(&Failure { message: message.to_owned(), ..Failure::default() }, None);
-        let known = diagnosis.map(|diagnosis| RecognizedCause {
-            title: diagnosis.title,
-            advice: diagnosis.advice,
-            proof: Vec::new(),
-            nodes: [].into(),
-        });
-        let cause = Cause {
-            kind: FailureCategory::Failed,
-            known,
-            is_one_message: true,
-            members: Vec::new(),
-        };
-        cause.known.map(|known| known.title)
-    };
+fn without_evidence_only_a_known_message_has_a_cause() {
+    let sign =
+        |message: &str| explain("a", &failed_attempt(message), None, true).map(|cause| cause.title);
     assert_eq!(sign("etcdserver: leader changed").as_deref(), Some("etcd did not answer"));
     assert_eq!(sign("ErrImagePull").as_deref(), Some("Images could not be pulled"));
     assert_eq!(sign("expected 1 to equal 2").as_deref(), None);

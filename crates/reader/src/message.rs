@@ -1,6 +1,11 @@
 //! Normalizes failure messages by masking the parts that vary between runs, so that equal failures compare equal.
 
+use multibeam_text::{join_with_and, shorten};
+use serde::Serialize;
 use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::net::Ipv6Addr;
 use std::sync::LazyLock;
 
@@ -9,6 +14,10 @@ use regex::{Captures, Regex};
 
 /// How many bytes of a message are compared. What follows is usually a dump of objects.
 const MAX_BYTES: usize = 8 << 10;
+/// How many differing values a sentence lists.
+const MAX_VALUES: usize = 10;
+/// How much of the differing values of one message is kept.
+const MAX_VALUE_CHARS: usize = 40;
 
 /// Matches the parts to mask, the most specific first. [`PLACEHOLDERS`] has the replacements for all groups except
 /// `colons`.
@@ -79,6 +88,91 @@ fn mask_colon_separated(text: &str) -> String {
     parts.collect::<Vec<_>>().join(":")
 }
 
+/// How the messages of several failures compare.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "camelCase")]
+pub enum Likeness {
+    /// They are the same.
+    #[default]
+    Same,
+    /// They differ only in what [`mask_variable_parts`] replaces.
+    Similar {
+        /// The numbers in which they differ, each with how often it occurs, the most frequent first. Empty if only
+        /// names, addresses, or times differ.
+        values: Vec<(String, usize)>,
+    },
+    /// They differ in their words.
+    Different,
+}
+
+impl Likeness {
+    /// Compares messages.
+    pub fn of(messages: impl Iterator<Item = String>) -> Self {
+        let mut distinct: BTreeMap<String, usize> = BTreeMap::new();
+        messages.for_each(|message| *distinct.entry(message).or_default() += 1);
+        if distinct.len() < 2 {
+            return Self::Same;
+        }
+        if BTreeSet::from_iter(distinct.keys().map(|message| mask_variable_parts(message))).len()
+            > 1
+        {
+            return Self::Different;
+        }
+        let numbers = Vec::from_iter(distinct.keys().map(|message| numbers_in(message)));
+        let varies =
+            |index: usize| numbers.iter().any(|other| other.get(index) != numbers[0].get(index));
+        let varying = Vec::from_iter((0..numbers[0].len()).filter(|index| varies(*index)));
+        let mut values: BTreeMap<String, usize> = BTreeMap::new();
+        for (numbers, times) in
+            numbers.iter().zip(distinct.values()).filter(|_| !varying.is_empty())
+        {
+            let value =
+                Vec::from_iter(varying.iter().filter_map(|index| numbers.get(*index).copied()));
+            *values
+                .entry(shorten(&value.join(" / "), MAX_VALUE_CHARS).into_owned())
+                .or_default() += times;
+        }
+        let mut values = Vec::from_iter(values);
+        values.sort_by_key(|(value, times)| (Reverse(*times), value.len()));
+        Self::Similar { values }
+    }
+}
+
+/// Such as `similar messages, with the values 404 (2 times), 401, and 503`.
+impl fmt::Display for Likeness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let values = match self {
+            Self::Same => return f.write_str("the same message"),
+            Self::Different => return f.write_str("different messages"),
+            Self::Similar { values } if values.is_empty() => {
+                return f.write_str("similar messages");
+            }
+            Self::Similar { values } => values,
+        };
+        let shown = values.iter().take(MAX_VALUES).map(|(value, times)| match times {
+            1 => value.clone(),
+            times => format!("{value} ({times} times)"),
+        });
+        let more =
+            (values.len() > MAX_VALUES).then(|| format!("{} more", values.len() - MAX_VALUES));
+        write!(
+            f,
+            "similar messages, with the values {}",
+            join_with_and(&Vec::from_iter(shown.chain(more)))
+        )
+    }
+}
+
+/// The numbers in a message, except those that end a generated name such as `pods-4711`.
+fn numbers_in(message: &str) -> Vec<&str> {
+    let parts = VARIABLE_PARTS.captures_iter(truncate_to_bytes(message, MAX_BYTES));
+    let ends_name = |start: usize| {
+        message[..start].strip_suffix('-').is_some_and(|name| name.ends_with(char::is_alphanumeric))
+    };
+    let numbers = parts.filter_map(|captures| captures.name("number"));
+    numbers.filter(|number| !ends_name(number.start())).map(|number| number.as_str()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,6 +205,27 @@ mod tests {
         ] {
             assert_eq!(mask_variable_parts(message), expected, "{message}");
         }
+    }
+
+    #[test]
+    fn messages_with_other_values_are_not_called_the_same() {
+        let likeness =
+            |messages: &[&str]| Likeness::of(messages.iter().map(ToString::to_string)).to_string();
+        assert_eq!(likeness(&["got 404", "got 404"]), "the same message");
+        assert_eq!(
+            likeness(&[
+                "got 401, not 200",
+                "got 404, not 200",
+                "got 404, not 200",
+                "got 503, not 200"
+            ]),
+            "similar messages, with the values 404 (2 times), 401, and 503"
+        );
+        assert_eq!(
+            likeness(&["pods-12 is late by 3s", "pods-77 is late by 4s"]),
+            "similar messages"
+        );
+        assert_eq!(likeness(&["got 404", "no answer"]), "different messages");
     }
 
     #[test]

@@ -1,15 +1,20 @@
-//! Extracts a spec's log from its Ginkgo report: its `By()` steps, its output, and the events of its namespace.
+//! What an attempt printed and reported: its `By()` steps, its log, its report entries, and the events of its namespace.
 
 use std::ops::Range;
 use std::sync::LazyLock;
 
-use multibeam_ginkgo::report::{GoTime, SpecEventType, SpecReport};
+use multibeam_ginkgo::report::attempts::{AttemptEntry, ReportedAttempt, parse_stack_frame};
+use multibeam_ginkgo::report::{SpecEventType, SpecReport};
 use multibeam_ginkgo::spec::SpecState;
+use multibeam_run_format::run_json::timestamp_from_go;
+use multibeam_text::message::without_middle;
 use multibeam_text::without_colours;
 use regex::Regex;
 
+use crate::limits::MAX_MESSAGE_BYTES;
+
 /// How many bytes of a log are kept before and after the failure.
-pub(crate) const MAX_LOG: usize = 32 << 10;
+const MAX_LOG: usize = 32 << 10;
 
 /// Longer lines are truncated. They are dumps of whole objects.
 const MAX_LINE_BYTES: usize = 1 << 10;
@@ -22,6 +27,88 @@ const MAX_STACK_LINES: usize = 200;
 
 /// How many events of a spec are listed. The others are only in its log.
 const MAX_EVENTS: usize = 100;
+
+/// How many report entries of an attempt are kept. The others are only in its log.
+const MAX_ENTRIES: usize = 100;
+
+/// The texts of an attempt.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AttemptText {
+    /// Its report entries.
+    pub entries: Vec<AttemptEntry>,
+    /// How many later entries are left out.
+    pub more_entries: usize,
+    /// Its `By()` steps.
+    pub steps: Vec<Step>,
+    /// How many earlier steps are left out.
+    pub more_steps: usize,
+    /// The namespace events that it printed.
+    pub events: Vec<Event>,
+    /// How many later events are left out.
+    pub more_events: usize,
+    /// Its output around the failure.
+    pub log: Log,
+}
+
+impl AttemptText {
+    /// The texts of one of a report's attempts. The last one also gets the standard output, which Ginkgo does not divide.
+    pub(crate) fn from_report(
+        report: &SpecReport,
+        attempt: &ReportedAttempt<'_>,
+        is_last: bool,
+    ) -> Self {
+        let output = &report.captured_ginkgo_writer_output;
+        let from = clamp_offset(output, attempt.output.start, 0);
+        let output = &output[..clamp_offset(output, attempt.output.end, from)];
+        let ((steps, more_steps), (events, more_events)) =
+            (spec_steps(attempt), parse_printed_events(&output[from..]));
+        let mut log = spec_log(attempt, output, from);
+        append_lines(&mut log.after, if is_last { &report.captured_std_out_err } else { "" });
+        log.shrink(MAX_LOG);
+        let shorten =
+            |text: &str| without_colours(&without_middle(text, MAX_MESSAGE_BYTES)).into_owned();
+        let entries = attempt.entries.iter().take(MAX_ENTRIES);
+        Self {
+            entries: entries
+                .map(|entry| AttemptEntry {
+                    name: shorten(&entry.name),
+                    value: shorten(&entry.value),
+                })
+                .collect(),
+            more_entries: attempt.entries.len().saturating_sub(MAX_ENTRIES),
+            steps,
+            more_steps,
+            events,
+            more_events,
+            log,
+        }
+    }
+
+    /// The texts of a log that has its failure at the offset `failed_at`, and lacks its last `left_out` bytes.
+    pub(crate) fn from_log(log: &str, failed_at: usize, left_out: usize) -> Self {
+        let (events, more_events) = parse_printed_events(log);
+        let [before, after] =
+            [&log[..failed_at], &log[failed_at..]].map(|part| without_colours(part).into_owned());
+        Self {
+            events,
+            more_events,
+            log: Log { before, left_before: 0, after, left_after: left_out },
+            ..Self::default()
+        }
+    }
+
+    /// The index of the step that was running at a time.
+    pub fn step_at(&self, at: i64) -> Option<usize> {
+        self.steps.iter().rposition(|step| step.at <= at && step.until.is_none_or(|end| end >= at))
+    }
+
+    /// The approximate memory use.
+    pub(crate) fn bytes(&self) -> usize {
+        let entries = self.entries.iter().map(|entry| entry.name.len() + entry.value.len());
+        let steps = self.steps.iter().map(|step| step.text.len());
+        entries.chain(steps).sum::<usize>() + self.log.before.len() + self.log.after.len()
+    }
+}
 
 /// A step of a spec: a `By()` in its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,14 +157,14 @@ static EVENT: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The steps of a spec, in order, and how many were omitted.
-pub(crate) fn spec_steps(report: &SpecReport) -> (Vec<Step>, usize) {
+fn spec_steps(attempt: &ReportedAttempt<'_>) -> (Vec<Step>, usize) {
     let starts =
-        report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::ByStart);
+        attempt.events.iter().filter(|event| event.spec_event_type == SpecEventType::ByStart);
     // Keep the last steps, which are closest to the failure.
     let omitted = starts.clone().count().saturating_sub(MAX_STEPS);
     let ends =
-        report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::NodeEnd);
-    let unrelated = unrelated_steps(report);
+        attempt.events.iter().filter(|event| event.spec_event_type == SpecEventType::NodeEnd);
+    let unrelated = unrelated_steps(attempt);
     let steps = starts.skip(omitted).map(|event| {
         let start = &event.timeline_location;
         let end = if unrelated.contains(&start.order) {
@@ -87,8 +174,8 @@ pub(crate) fn spec_steps(report: &SpecReport) -> (Vec<Step>, usize) {
         };
         Step {
             text: truncate_line(&without_colours(&event.message)),
-            at: unix_nanos(&start.time),
-            until: end.map(|end| unix_nanos(&end.timeline_location.time)),
+            at: timestamp_from_go(&start.time).0,
+            until: end.map(|end| timestamp_from_go(&end.timeline_location.time).0),
         }
     });
     (steps.collect(), omitted)
@@ -100,16 +187,16 @@ pub(crate) fn spec_steps(report: &SpecReport) -> (Vec<Step>, usize) {
 /// Ginkgo records a failure only after deferred calls have run, and those calls often have steps of their own. The real
 /// failing step is found from the stack trace: for each frame, take the nearest `By()` above that line in the same
 /// file, and choose the most recent of those steps. All later steps are unrelated.
-fn unrelated_steps(report: &SpecReport) -> Range<i64> {
-    let failure = &report.failure;
+fn unrelated_steps(attempt: &ReportedAttempt<'_>) -> Range<i64> {
+    let Some(failure) = attempt.failures.first() else { return 0..0 };
     let failure_order = failure.timeline_location.order;
     let lines = failure.location.full_stack_trace.lines().take(MAX_STACK_LINES);
     let frames: Vec<(&str, i64)> = lines.filter_map(parse_stack_frame).collect();
     // Timeouts and interrupts are recorded immediately, so they need no correction.
-    if frames.is_empty() || !matches!(report.state, SpecState::Failed | SpecState::Panicked) {
+    if frames.is_empty() || !matches!(attempt.state, SpecState::Failed | SpecState::Panicked) {
         return 0..0;
     }
-    let earlier = report.spec_events.iter().rev();
+    let earlier = attempt.events.iter().rev();
     let steps: Vec<_> = earlier
         .filter(|event| event.timeline_location.order < failure_order)
         .take_while(|event| event.spec_event_type != SpecEventType::NodeEnd)
@@ -125,14 +212,8 @@ fn unrelated_steps(report: &SpecReport) -> Range<i64> {
     closest.max().map_or(0, |order| order.saturating_add(1))..failure_order
 }
 
-/// The file and line in a line of a Go stack trace, such as `\t/src/a.go:12 +0x1f`.
-fn parse_stack_frame(line: &str) -> Option<(&str, i64)> {
-    let (file, rest) = line.strip_prefix('\t')?.rsplit_once(':')?;
-    Some((file, rest.split(' ').next()?.parse().ok()?))
-}
-
 /// The events that the spec printed, and how many were omitted.
-pub(crate) fn parse_printed_events(output: &str) -> (Vec<Event>, usize) {
+fn parse_printed_events(output: &str) -> (Vec<Event>, usize) {
     let mut matched = EVENT.captures_iter(output).map(|matched| Event {
         at: matched["at"].to_owned(),
         object: matched["object"].to_owned(),
@@ -144,39 +225,32 @@ pub(crate) fn parse_printed_events(output: &str) -> (Vec<Event>, usize) {
     (events, matched.count())
 }
 
-/// The spec's output, interleaved with its steps as in `e2e.log`.
-pub(crate) fn spec_log(report: &SpecReport) -> Log {
-    let output = report.captured_ginkgo_writer_output.as_str();
-    let failure_location = &report.failure.timeline_location;
-    let has_failure = !report.failure.is_zero();
-    let mut log = Log::default();
-    let mut cursor = 0;
+/// The `output` from the offset `cursor` on, interleaved with the attempt's steps as in `e2e.log`.
+fn spec_log(attempt: &ReportedAttempt<'_>, output: &str, mut cursor: usize) -> Log {
+    let failure = attempt.failures.first().map(|failure| &failure.timeline_location);
     let steps =
-        report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::ByStart);
-    let mut steps: Vec<_> = steps.collect();
+        attempt.events.iter().filter(|event| event.spec_event_type == SpecEventType::ByStart);
+    let mut steps = Vec::from_iter(steps.copied());
     steps.sort_by_key(|step| step.timeline_location.order);
-    let (earlier, later): (Vec<_>, Vec<_>) = steps
-        .into_iter()
-        .partition(|step| !has_failure || step.timeline_location.order < failure_location.order);
-    let end =
-        if has_failure { clamp_offset(output, failure_location.offset, 0) } else { output.len() };
-    let mut append_part =
-        |steps: &[&multibeam_ginkgo::report::SpecEvent], end: usize, buffer: &mut String| {
-            for step in steps {
-                let offset = clamp_offset(output, step.timeline_location.offset, cursor)
-                    .min(end.max(cursor));
-                append_lines(buffer, &output[cursor..offset]);
-                cursor = offset;
-                let time = step.timeline_location.time.format_for_console();
-                append_lines(buffer, &format!("STEP: {} @ {time}\n", step.message));
-            }
-            append_lines(buffer, &output[cursor..end.max(cursor)]);
-            cursor = end.max(cursor);
-        };
-    append_part(&earlier, end, &mut log.before);
-    append_part(&later, output.len(), &mut log.after);
-    append_lines(&mut log.after, &report.captured_std_out_err);
-    log.shrink(MAX_LOG);
+    let (earlier, later) =
+        steps.split_at(steps.partition_point(|step| {
+            failure.is_none_or(|at| step.timeline_location.order < at.order)
+        }));
+    let failed_at = failure.map_or(output.len(), |at| clamp_offset(output, at.offset, cursor));
+    let mut log = Log::default();
+    for (steps, end, buffer) in
+        [(earlier, failed_at, &mut log.before), (later, output.len(), &mut log.after)]
+    {
+        for step in steps {
+            let offset = clamp_offset(output, step.timeline_location.offset, cursor).min(end);
+            append_lines(buffer, &output[cursor..offset]);
+            cursor = offset;
+            let time = step.timeline_location.time.format_for_console();
+            append_lines(buffer, &format!("STEP: {} @ {time}\n", step.message));
+        }
+        append_lines(buffer, &output[cursor..end]);
+        cursor = end;
+    }
     log
 }
 
@@ -187,12 +261,13 @@ fn clamp_offset(text: &str, offset: i64, cursor: usize) -> usize {
 }
 
 /// Appends `text`, stripping colors and truncating long lines.
-pub(crate) fn append_lines(buffer: &mut String, text: &str) {
+fn append_lines(buffer: &mut String, text: &str) {
     if !buffer.is_empty() && !buffer.ends_with('\n') && !text.is_empty() {
         buffer.push('\n');
     }
     for raw_line in text.split_inclusive('\n') {
-        if raw_line.len() > MAX_LINE_BYTES {
+        // A line that was truncated before is a little longer, and stays as it is.
+        if raw_line.len() > MAX_LINE_BYTES + 64 {
             buffer.push_str(&truncate_line(raw_line));
             buffer.push('\n');
         } else {
@@ -211,14 +286,9 @@ fn truncate_line(text: &str) -> String {
     }
 }
 
-/// A time in nanoseconds since 1970.
-pub(crate) fn unix_nanos(time: &GoTime) -> i64 {
-    multibeam_run_format::run_json::timestamp_from_go(time).0
-}
-
 impl Log {
     /// Keeps at most `bytes` on each side of the failure, in whole lines where possible.
-    pub(crate) fn shrink(&mut self, bytes: usize) {
+    fn shrink(&mut self, bytes: usize) {
         if self.before.len() > bytes {
             let from = self.before.ceil_char_boundary(self.before.len() - bytes);
             let from = self.before[from..].find('\n').map_or(from, |line| from + line + 1);
@@ -235,14 +305,19 @@ impl Log {
         self.after.shrink_to_fit();
     }
 
+    /// The log with at most `bytes` on each side of the failure, and without very long lines.
+    #[must_use]
+    pub fn excerpt(&self, bytes: usize) -> Self {
+        let mut log = Self { before: String::new(), after: String::new(), ..*self };
+        append_lines(&mut log.before, &self.before);
+        append_lines(&mut log.after, &self.after);
+        log.shrink(bytes);
+        log
+    }
+
     /// Whether the spec has printed nothing.
     pub fn is_empty(&self) -> bool {
         self.before.is_empty() && self.after.is_empty()
-    }
-
-    /// How many bytes the log has in memory.
-    pub fn len(&self) -> usize {
-        self.before.len() + self.after.len()
     }
 }
 
@@ -251,10 +326,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::reading::Failure;
 
     fn report(json: &str) -> SpecReport {
         SpecReport::parse(json.as_bytes()).unwrap()
+    }
+
+    fn text_of(report: &SpecReport) -> AttemptText {
+        AttemptText::from_report(report, &report.attempts()[0], true)
     }
 
     #[test]
@@ -269,11 +347,10 @@ mod tests {
               {"SpecEventType":"By","Message":"collect","TimelineLocation":{"Order":5,"Offset":8,"Time":"2026-01-01T00:00:03Z"}}],
             "Failure":{"Message":"no","TimelineLocation":{"Order":4,"Offset":8}}}"#,
         );
-        let log = spec_log(&report);
+        let AttemptText { log, steps, more_steps: more, .. } = text_of(&report);
         let before = "STEP: create @ 01/01/26 00:00:01\none\nSTEP: wait @ 01/01/26 00:00:02\ntwo\n";
         assert_eq!(log.before, before);
         assert_eq!(log.after, "STEP: collect @ 01/01/26 00:00:03\nafter\nout\n");
-        let (steps, more) = spec_steps(&report);
         let texts: Vec<&str> = steps.iter().map(|step| step.text.as_str()).collect();
         assert_eq!((texts, more), (vec!["create", "wait", "collect"], 0));
         assert_eq!(steps[0].at, 1_767_225_601_000_000_000);
@@ -293,12 +370,9 @@ mod tests {
             let failure = json!({"Location": {"FullStackTrace": stack}, "TimelineLocation": at(9)});
             let json = json!({"State": state, "SpecEvents": events, "Failure": failure});
             let report = report(&json.to_string());
-            let failure = Failure {
-                at: unix_nanos(&report.failure.timeline_location.time),
-                steps: super::spec_steps(&report).0,
-                ..Failure::default()
-            };
-            failure.failed_step().map(|step| failure.steps[step].text.clone()).unwrap_or_default()
+            let (text, at) =
+                (text_of(&report), timestamp_from_go(&report.failure.timeline_location.time));
+            text.step_at(at.0).map(|step| text.steps[step].text.clone()).unwrap_or_default()
         };
         let stack = "e2e.dial()\n\tutil.go:50 +0x1f\ne2e.init.func1()\n\tspec.go:35 +0x2a";
         let (create, check, delete) = (("spec.go", 10), ("spec.go", 30), ("delete.go", 42));
@@ -354,7 +428,7 @@ mod tests {
                           {"SpecEventType":"By","Message":"t","TimelineLocation":{"Order":9,"Offset":-1}}],
             "Failure":{"Message":"no","TimelineLocation":{"Order":2,"Offset":1}}}"#,
         );
-        let log = spec_log(&report);
+        let log = text_of(&report).log;
         assert!(log.before.starts_with("ä\nSTEP: s"), "{log:?}");
         assert!(log.after.contains("STEP: t") && log.after.ends_with('b'), "{log:?}");
     }

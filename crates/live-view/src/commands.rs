@@ -1,0 +1,88 @@
+//! The commands that a summary suggests for the failures of a run.
+
+use multibeam_html::document::Block;
+use multibeam_model::spec_text::matches_query;
+use multibeam_reader::plugins::is_plugin_test;
+use multibeam_reader::{Run, RunResults, Test, TestRole};
+use multibeam_runs::paste::{RunAt, format_command, rerun_args};
+
+/// The minimum length of a suggested `--spec` value. A shorter one would not identify the spec to a reader.
+const MIN_SELECTOR_LEN: usize = 12;
+
+/// Suggests commands for the run with these files.
+#[derive(Clone, Copy, Debug)]
+pub struct Commands<'a> {
+    /// The files of the run.
+    pub files: &'a RunResults,
+    /// Where the commands find the run.
+    pub location: RunAt<'a>,
+}
+
+/// The specs that `--rerun-failed` selects. Those that a stop has interrupted are for `--resume`.
+pub(crate) fn rerunnable(results: &Run) -> impl Iterator<Item = &Test> {
+    let tests = results.targets.iter().flat_map(|target| &target.tests);
+    tests.filter(|test| {
+        test.role == TestRole::Test && test.has_failed() && !is_plugin_test(&test.name)
+    })
+}
+
+impl Commands<'_> {
+    /// The commands that print the logs of all failed specs, and that run them again.
+    pub(crate) fn for_all(self) -> [Block; 2] {
+        [
+            Block::Command(
+                "logs",
+                format_command(&["logs", &self.files.summary.run, "--failed"], self.location),
+            ),
+            Block::Command("rerun", self.rerun(&[])),
+        ]
+    }
+
+    /// The command that runs one of the `failed` specs again.
+    pub(crate) fn for_one(self, spec: &str, failed: &[&str]) -> Block {
+        Block::Command("rerun", self.rerun(&["--spec", spec_selector(spec, failed)]))
+    }
+
+    fn rerun(self, more: &[&str]) -> String {
+        format_command(
+            &[&rerun_args(&self.files.summary, &self.files.directory), more].concat(),
+            self.location,
+        )
+    }
+}
+
+/// A value for `--spec` that selects only `spec` among the `failed` specs: the last few words before its trailing
+/// `[tags]`. If no such words are unique, returns the full name, which `--spec` matches exactly.
+fn spec_selector<'a>(spec: &'a str, failed: &[&str]) -> &'a str {
+    let mut untagged = spec;
+    while let Some((before, _tag)) = untagged.rsplit_once(" [").filter(|_| untagged.ends_with(']'))
+    {
+        untagged = before;
+    }
+    let is_unique =
+        |part: &str| failed.iter().all(|name| *name == spec || !matches_query(part, name));
+    let mut suffixes = untagged.rmatch_indices(' ').map(|(index, _)| &untagged[index + 1..]);
+    suffixes.find(|suffix| suffix.len() >= MIN_SELECTOR_LEN && is_unique(suffix)).unwrap_or(spec)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::spec_selector;
+
+    #[test]
+    fn a_few_words_select_one_failed_spec() {
+        let cases = [
+            (
+                "[sig-a] Services serve an endpoint from pods [Slow] [Conformance]",
+                "endpoint from pods",
+            ),
+            ("[sig-a] Secrets are mounted as a volume", "Secrets are mounted as a volume"),
+            ("[sig-a] Config maps are mounted as a volume", "maps are mounted as a volume"),
+            ("[sig-a] Pods can be updated", "[sig-a] Pods can be updated"),
+            ("[sig-a] Pods can be updated twice", "updated twice"),
+        ];
+        for (spec, expected) in cases {
+            assert_eq!(spec_selector(spec, &cases.map(|(spec, _)| spec)), expected);
+        }
+    }
+}
