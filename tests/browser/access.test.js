@@ -72,7 +72,7 @@ test('a coordinator that other hosts can reach serves only users with certificat
   assert.equal(await cancel('user', 'same-origin'), 303);
   await here.run(`attach ${run} ${user}`, 2);
   assert.match(await here.run(`results ${run} --json ${user}`), /"cancelledBy": "east"/);
-  assert.ok((await ask('user', '/grid')).body.includes(`/runs/${run}/report?find=`));
+  assert.ok((await ask('user', '/grid')).body.includes(`/runs/${run}/report#spec-`));
 
   // A user's own program shows the same without a certificate in the browser.
   const address = await here.start(`web ${user}`).address();

@@ -141,8 +141,6 @@ test('a report with evidence from a real cluster', async (t) => {
   await here.run('report run.tar.zst -o report.html');
   await page.goto(`file://${here.at('report.html')}`);
   await sees(page, '.failure', 'HostPort validates');
-  await sees(page, '.failure', 'Pods');
+  await sees(page, '.failure', 'e2e-host-exec');
   await examine(page, 'evidence');
-  await page.getByRole('searchbox').fill('e2e-host-exec');
-  await sees(page, '.filter output', '1 of 1');
 });

@@ -54,13 +54,6 @@ pub(crate) struct SpecRunResult<'a> {
     pub(crate) passed: usize,
 }
 
-impl FailureTrend {
-    /// Whether the spec is flaky, so that its outcome says little about the target.
-    pub fn is_flaky(&self) -> bool {
-        matches!(self, Self::Flaky { .. })
-    }
-}
-
 /// Classifies a spec's results in a target by the same rules as `multibeam grid`. `runs` is sorted oldest first, and
 /// ends with the current run. Returns `None` if the spec simply passes.
 pub(crate) fn classify_trend(runs: &[SpecRunResult<'_>]) -> Option<FailureTrend> {

@@ -240,16 +240,19 @@ fn run_coverage<'a>(
     }
 }
 
-/// The newest rerun of a series' failed specs that has ended, if it is newer than the newest run.
+/// The last finished rerun of a series' newest run, or of a rerun of that.
 fn newest_rerun(series: &Series<'_>, results: &Results, query: &GridQuery) -> Option<RerunDigest> {
-    let newest = series.runs[series.newest_finished_index()?].column;
-    let reruns = results.columns.iter().filter(|ColumnResults { column, is_rerun, .. }| {
-        *is_rerun
-            && column.end != ColumnStatus::Running
-            && column.started > newest.started
-            && query.series_name_for(column).as_ref() == Some(&series.name)
-    });
-    let ColumnResults { column, cells, .. } = reruns.max_by_key(|rerun| rerun.column.started)?;
+    let rerun_of = |run: &str| {
+        let reruns = results.columns.iter().filter(|ColumnResults { column, rerun_of, .. }| {
+            rerun_of.as_deref() == Some(run)
+                && column.end != ColumnStatus::Running
+                && query.series_name_for(column).as_ref() == Some(&series.name)
+        });
+        reruns.max_by_key(|rerun| rerun.column.started)
+    };
+    let first = rerun_of(&series.runs[series.newest_finished_index()?].column.run);
+    let chain = std::iter::successors(first, |rerun| rerun_of(&rerun.column.run));
+    let ColumnResults { column, cells, .. } = chain.take(results.len()).last()?;
     let has_passed = |cell: &&Cell| {
         !cell.is_suite_node && matches!(cell.outcome, Outcome::Passed | Outcome::Retried(_))
     };

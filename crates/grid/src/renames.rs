@@ -36,9 +36,11 @@ pub(crate) fn detect_renames(runs: &[&ColumnResults], results: &Results) -> Rena
                 words.filter(|word| !word.contains(|character: char| character.is_ascii_digit())),
             )
         });
-        let by_line = take_pairs(&mut removed_and_added, |cell| cell.location).into_iter().filter(|(old, new)| {
-            let masked = |failure: Failure| mask_variable_parts(results.text(failure.message));
-!matches!((old.outcome, new.outcome), (Outcome::Failed(a), Outcome::Failed(b)) if masked(a) != masked(b))
+        let masked = |failure: Failure| mask_variable_parts(results.text(failure.message));
+        let by_line = take_pairs(&mut removed_and_added, |cell| cell.location).into_iter();
+        let by_line = by_line.filter(|(old, new)| match (old.outcome, new.outcome) {
+            (Outcome::Failed(old), Outcome::Failed(new)) => masked(old) == masked(new),
+            _ => true,
         });
         // Names that differ only in digits can be different specs, such as IPv4 and IPv6 variants. If the new spec has
         // another source line and is skipped, do not pair them, or the old spec would be reported as having started to

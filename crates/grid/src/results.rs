@@ -137,8 +137,8 @@ pub(crate) struct ColumnResults {
     pub(crate) metadata: Option<TargetRunMetadata>,
     /// The `name` of a Multibeam run, if it could be read.
     pub(crate) run_name: Option<String>,
-    /// Whether the run only retried the failed specs of another. It has no place in the history.
-    pub(crate) is_rerun: bool,
+    /// The run whose failed specs it retried. Such a run has no place in the history.
+    pub(crate) rerun_of: Option<String>,
 }
 
 /// The results of many runs. Strings are interned.
@@ -205,7 +205,7 @@ impl Results {
                 is_complete,
                 metadata: target.recorded,
                 run_name: run.given_name.clone(),
-                is_rerun: run.is_rerun,
+                rerun_of: run.rerun_of.clone(),
             });
         }
         let warnings = run.errors.into_iter().map(Warning::Unreadable).chain(run.warnings);
@@ -238,7 +238,7 @@ impl Results {
 
     /// The columns that belong to the history: all but those of reruns.
     pub(crate) fn history(&self) -> impl Iterator<Item = &ColumnResults> {
-        self.columns.iter().filter(|run| !run.is_rerun)
+        self.columns.iter().filter(|run| run.rerun_of.is_none())
     }
 
     /// The number of columns.
@@ -264,7 +264,7 @@ impl Results {
     /// Keeps the runs with this name. A broken run of an unknown name stays too, because it may be one of them.
     pub fn retain_runs_named(&mut self, name: &str) {
         self.columns.retain(|run| match &run.run_name {
-            Some(run_name) => run_name == name || run.is_rerun,
+            Some(run_name) => run_name == name || run.rerun_of.is_some(),
             None => matches!(run.column.end, ColumnStatus::Incomplete(_)),
         });
     }
@@ -385,7 +385,7 @@ impl<'a> ColumnCopier<'a> {
                 is_complete: run.is_complete,
                 metadata: run.metadata.clone(),
                 run_name: run.run_name.clone(),
-                is_rerun: run.is_rerun,
+                rerun_of: run.rerun_of.clone(),
             });
         }
     }

@@ -7,7 +7,7 @@ pub(crate) mod header;
 use crate::results::{Column, Failure};
 use multibeam_reader::test::anchor;
 use multibeam_run_format::cause::Cause;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::spec_text::matches_query;
 use multibeam_reader::trend::TrendThresholds;
@@ -214,12 +214,28 @@ fn recent_run_count(runs: &[ColumnHeader<'_>], limit: usize) -> usize {
     ended.map(|(index, _)| index + 1).take(limit.max(1)).last().unwrap_or(runs.len())
 }
 
-/// Builds a row for each test. If a test has several results in a run, the worst one is used.
+/// The names that several specs have, but not equally many in all runs. Their numbers may mean other specs in each run.
+fn renumbered_names(runs: &[Vec<&ColumnResults>]) -> BTreeSet<TextId> {
+    let cells = || runs.iter().flatten().map(|entry| &entry.cells);
+    let shared = BTreeSet::from_iter(
+        cells().flatten().filter(|cell| cell.occurrence > 1).map(|cell| cell.test),
+    );
+    let mut highest = BTreeMap::new();
+    let groups = cells()
+        .filter(|_| !shared.is_empty())
+        .flat_map(|cells| cells.chunk_by(|a, b| a.test == b.test));
+    let last = groups.filter_map(<[Cell]>::last).filter(|cell| shared.contains(&cell.test));
+    last.filter(|cell| *highest.entry(cell.test).or_insert(cell.occurrence) != cell.occurrence)
+        .map(|cell| cell.test)
+        .collect()
+}
+
+/// Builds a row for each test, or one for all tests that were renumbered. If a test has several results in a run, the worst one is used.
 fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) -> Vec<Row<'a>> {
     let mut row_indices: Vec<Option<usize>> = vec![None; context.newest_names.len()];
     // Few tests share their name, so only they are looked up in a map.
     let mut namesakes: BTreeMap<(TextId, u32), Option<usize>> = BTreeMap::new();
-    let mut rows: Vec<Row<'a>> = Vec::new();
+    let (mut rows, renumbered): (Vec<Row<'a>>, _) = (Vec::new(), renumbered_names(runs));
     for (index, run) in runs.iter().enumerate() {
         let cells = run.iter().flat_map(|&entry| {
             let renames = &context.histories[entry.column.target.as_str()].renames;
@@ -227,12 +243,13 @@ fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) ->
         });
         for (name, cell, entry) in cells {
             let Some(name) = context.newest_names.get(name.index()) else { continue };
-            let slot = match cell.occurrence {
+            let occurrence = if renumbered.contains(&cell.test) { 1 } else { cell.occurrence };
+            let slot = match occurrence {
                 1 => &mut row_indices[name.index()],
                 occurrence => namesakes.entry((*name, occurrence)).or_default(),
             };
             let row = *slot.get_or_insert_with(|| {
-                rows.push(Row::new(context.results, *name, cell.occurrence, runs.len()));
+                rows.push(Row::new(context.results, *name, occurrence, runs.len()));
                 rows.len() - 1
             });
             rows[row].is_suite_node &= cell.is_suite_node;

@@ -14,3 +14,4 @@ pub mod page;
 pub mod source;
 mod stored;
 pub mod timeline;
+pub mod triage;

@@ -12,9 +12,9 @@ mod targets;
 #[cfg(test)]
 mod tests;
 mod times;
-mod triage;
 
 use crate::timeline::executions;
+use crate::triage::triage_document;
 use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,7 +78,7 @@ pub fn render_report(
             (certificate::short_answer(run), empty, certificate::short_section(run, &links))
         };
     let times = times::section(run, &ran);
-    let triage = summary.conclusion.as_ref().map(triage::section).unwrap_or_default();
+    let triage = triage_document(summary).markup();
     let omissions = omissions::section(run);
     let other_bytes =
         [&certificate_section, &triage, &certificate_footnote, &losses, &omissions, &times]

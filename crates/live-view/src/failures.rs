@@ -11,7 +11,7 @@ use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
 use multibeam_reader::message::Likeness;
 use multibeam_reader::{FailureKind, Outcome, Run, TargetRun, Test, TestRole};
 use multibeam_run_format::status::SUITE_NODE;
-use multibeam_run_format::summary::Summary;
+use multibeam_run_format::summary::{RunState, SpecResultCounts, Summary};
 use multibeam_runs::page::{describe_failed_step, state_of};
 use multibeam_text::message::headline;
 use multibeam_text::{Role, count, join_with_and};
@@ -34,27 +34,26 @@ pub struct Failures<'a> {
     several_clusters: Vec<bool>,
 }
 
-/// The failures that the status of a run lists, if the `results` that were read lack those of a target. That is so
-/// while the run is under way, and if a report is damaged.
+/// The failures that the status of a run lists, if the `results` that were read are not those of a target. That is so
+/// while the run is under way, if its files are from before a resume, and if a report is damaged.
 pub fn results_from_status(summary: &Summary<'_>, results: &Run) -> Option<Run> {
-    let has_failures = |index: usize| {
-        results
-            .targets
-            .get(index)
-            .is_some_and(|target| target.tests.iter().any(|test| test.failed_attempt().is_some()))
+    let current = |index: usize| {
+        let (target, counts) = (results.targets.get(index)?, summary.targets[index].counts);
+        let SpecResultCounts { passed, failed, interrupted, .. } = target.counts();
+        let is_stale = matches!(summary.state, RunState::Running | RunState::Died)
+            && (passed, failed, interrupted) != (counts.passed, counts.failed, counts.interrupted);
+        let has_failures = target.tests.iter().any(|test| test.failed_attempt().is_some());
+        (!is_stale && (has_failures || summary.status.targets[index].failures.is_empty()))
+            .then_some(target)
     };
-    let targets = || summary.status.targets.iter().enumerate();
-    if targets().all(|(index, target)| target.failures.is_empty() || has_failures(index))
-        && !results.targets.is_empty()
-    {
+    if (0..summary.targets.len()).all(|index| current(index).is_some()) {
         return None;
     }
     let mut run = Run::default();
-    for (index, status) in targets() {
-        let mut target =
-            results.targets.get(index).filter(|_| has_failures(index)).cloned().unwrap_or_default();
+    for (index, status) in summary.status.targets.iter().enumerate() {
+        let mut target = current(index).cloned().unwrap_or_default();
         let mut occurrences: BTreeMap<&str, u32> = BTreeMap::new();
-        for failure in status.failures.iter().filter(|_| !has_failures(index)) {
+        for failure in if current(index).is_some() { &[] } else { &status.failures[..] } {
             let outcome = match failure.state {
                 _ if summary.is_interrupted(index, failure) => Outcome::Interrupted,
                 state if failure.lost => Outcome::Failed { state, kind: FailureKind::Lost },
@@ -140,12 +139,11 @@ impl<'a> Failures<'a> {
             blocks.push(Block::Paragraph(Role::Warn, Phrase::words(words)));
         }
         let flakes = Vec::from_iter(self.results.flakes().map(|(target, test)| {
-            let failure = test.failed_attempt().map(|attempt| Failure { target, test, attempt });
             let mut notes = Vec::from_iter(
                 self.has_several_targets()
                     .then(|| format!("in {}", self.results.targets[target].name)),
             );
-            notes.extend(failure.iter().flat_map(|failure| self.attempt_notes(failure)));
+            notes.extend(test.attempts.iter().flat_map(attempt_notes));
             Item {
                 label: Some((State::Flaky, "flaky".to_owned())),
                 text: test.title(),
@@ -301,17 +299,6 @@ impl<'a> Failures<'a> {
             .collect()
     }
 
-    /// The message of an attempt on one line, and its cause.
-    fn attempt_notes(&self, failure: &Failure<'_>) -> Vec<String> {
-        let cause =
-            failure.attempt.cause.as_ref().map(|cause| format!("cause: {}", cause.headline()));
-        Some(headline(&failure.attempt.message()))
-            .filter(|line| !line.is_empty())
-            .into_iter()
-            .chain(cause)
-            .collect()
-    }
-
     /// All failures of an attempt. Its earlier attempts, stacks, and report entries are added if it `is_alone`.
     fn details(&self, failure: &Failure<'_>, is_alone: bool) -> Vec<Block> {
         let Failure { target, test, attempt } = *failure;
@@ -330,8 +317,10 @@ impl<'a> Failures<'a> {
                 ));
             }
             blocks.extend(
-                (is_alone && !failure.stack.trim().is_empty())
-                    .then(|| Block::Details("Stack".to_owned(), failure.stack.clone())),
+                (is_alone
+                    && attempt.outcome != Outcome::Interrupted
+                    && !failure.stack.trim().is_empty())
+                .then(|| Block::Details("Stack".to_owned(), failure.stack.clone())),
             );
         }
         if !is_alone {
@@ -357,7 +346,7 @@ impl<'a> Failures<'a> {
         };
         let earlier = test.attempts.iter().filter(is_earlier).map(|attempt| Item {
             label: Some((state_of(&attempt.outcome), "another attempt:".to_owned())),
-            text: join_with_and(&self.attempt_notes(&Failure { attempt, ..*failure })),
+            text: join_with_and(&attempt_notes(attempt)),
             ..Item::default()
         });
         blocks.push(Block::List(earlier.collect()));
@@ -366,6 +355,16 @@ impl<'a> Failures<'a> {
         }
         blocks
     }
+}
+
+/// The message of an attempt on one line, and its cause.
+fn attempt_notes(attempt: &Attempt) -> Vec<String> {
+    let cause = attempt.cause.as_ref().map(|cause| format!("cause: {}", cause.headline()));
+    [headline(&attempt.message())]
+        .into_iter()
+        .filter(|line| !line.is_empty())
+        .chain(cause)
+        .collect()
 }
 
 /// Whether this stands for the suite processes that failed outside of specs and suite nodes.

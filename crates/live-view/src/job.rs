@@ -7,7 +7,7 @@ use crate::summary::ALL_IN_REPORT;
 use multibeam_html::State;
 use multibeam_html::document::{Block, Document, Phrase};
 use multibeam_reader::groups::{Failure, FailureGroup};
-use multibeam_runs::page::{ClusterBreakdown, HtmlReport};
+use multibeam_runs::page::{ClusterBreakdown, HtmlReport, triage_document};
 use multibeam_text::message::excerpt;
 use multibeam_text::{Role, count};
 
@@ -51,8 +51,7 @@ pub fn summary_markdown(
         Vec::from_iter(targets_table(summary).iter().map(|line| line.paint(Style::PLAIN)));
     blocks.push(Block::Details(String::new(), targets.join("\n")));
     blocks.extend(ClusterBreakdown::table(&report.by_cluster).blocks);
-    let sections = summary.conclusion.iter().flat_map(Conclusion::display_sections);
-    blocks.extend(sections.map(|section| crate::triage::section(&section)));
+    blocks.extend(triage_document(summary).blocks);
     let fallback = results_from_status(summary, &report.results);
     blocks.extend(
         Failures::new(summary, fallback.as_ref().unwrap_or(&report.results), Some(commands), None)

@@ -8,11 +8,12 @@ use multibeam_html::short_duration;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 use multibeam_run_format::summary::{RunState, Summary};
+use multibeam_runs::page::triage_document;
 
 use self::phrases::unresponsive_workers;
 use self::target::ProgressTable;
 use super::narrator::{queue_wait_text, resumed_suffix, verdict_role};
-use super::summary::{conclusion_lines, not_run_cause_lines, warning_lines};
+use super::summary::{not_run_cause_lines, warning_lines};
 use crate::time::elapsed_between;
 use multibeam_text::{Line, Role, Style};
 
@@ -43,7 +44,8 @@ pub fn render_full_status(
     style: Style,
 ) -> String {
     let notes =
-        [not_run_cause_lines(summary), warning_lines(summary), conclusion_lines(summary)].concat();
+        [not_run_cause_lines(summary), warning_lines(summary), triage_document(summary).terminal()]
+            .concat();
     let mut lines = render_live_view(summary, now, width, usize::MAX, style);
     lines.extend(notes.into_iter().map(|line| line.paint(style)));
     lines.into_iter().map(|line| line + "\n").collect()

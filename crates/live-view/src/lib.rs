@@ -26,7 +26,6 @@ mod shorten;
 
 pub mod summary;
 mod time;
-mod triage;
 
 pub use multibeam_text::{Line, Role, Style, paint_table};
 pub use shorten::shorten_keeping_distinct;

@@ -4,6 +4,7 @@ use crate::commands::Commands;
 use crate::failures::{Failures, results_from_status};
 use multibeam_html::document::Document;
 use multibeam_runs::page::ClusterBreakdown;
+use multibeam_runs::page::triage_document;
 use multibeam_support::shown_path::shown_path;
 use std::collections::BTreeMap;
 
@@ -50,7 +51,7 @@ pub fn render_summary(
             .blocks();
     lines.extend(Document { blocks, rest: ALL_IN_REPORT }.terminal());
     lines.extend(warning_lines(summary));
-    lines.extend(conclusion_lines(summary));
+    lines.extend(triage_document(summary).terminal());
     lines.extend(certification_lines(&report.certification));
     lines.extend([Line::new(), last_line(summary)]);
     if let Some(Commands { files, .. }) = commands {
@@ -78,12 +79,6 @@ fn certification_lines(answers: &[CertificationAnswer]) -> Vec<Line> {
         std::iter::once(head.with(role, answer.headline())).chain(details)
     });
     paragraph(lines.collect())
-}
-
-/// The sections that explain the conclusion (whether the CI job passes), such as flakes and known failures.
-pub(crate) fn conclusion_lines(summary: &Summary<'_>) -> Vec<Line> {
-    let sections = summary.conclusion.iter().flat_map(|conclusion| conclusion.display_sections());
-    sections.flat_map(|section| crate::triage::lines(&section)).collect()
 }
 
 /// Lines for the run's warnings, and for workers that the coordinator refused to use for a target. Each reason for a

@@ -39,6 +39,8 @@ pub(crate) struct FileResults {
     pub(crate) unknown_spec: Option<String>,
     /// The specs in the file that were not selected.
     pub(crate) roster: SpecRoster,
+    /// The names and places of those specs. They count when specs of one name are numbered.
+    pub(crate) unselected: Vec<(String, Option<String>)>,
     pub(crate) warnings: Vec<Warning>,
 }
 
@@ -106,18 +108,25 @@ impl FileResults {
             }
             is_retry
         });
+        let mut unselected = std::mem::take(&mut self.unselected);
+        unselected.sort_unstable();
+        // The length comes first, so that line 9 sorts before line 10.
+        let order = |place: &Option<String>| place.clone().map(|place| (place.len(), place));
         for namesakes in
             cases.chunk_by_mut(|a, b| a.0.name == b.0.name && a.1.is_none() && b.1.is_none())
         {
-            // The length comes first, so that line 9 sorts before line 10.
             namesakes.sort_by_cached_key(|(test, _)| {
-                (
-                    test.defined_at.clone().map(|place| (place.len(), place)),
-                    Reverse(test.outcome.severity()),
-                )
+                (order(&test.defined_at), Reverse(test.outcome.severity()))
             });
             let specs = namesakes.iter_mut().filter(|(test, _)| test.role == TestRole::Test);
-            specs.zip(1..).for_each(|((test, _), occurrence)| test.occurrence = occurrence);
+            for ((test, _), number) in specs.zip(1..) {
+                let others =
+                    &unselected[unselected.partition_point(|(name, _)| *name < test.name)..];
+                let others = others.iter().take_while(|(name, _)| *name == test.name);
+                test.occurrence = number
+                    + others.filter(|(_, place)| order(place) < order(&test.defined_at)).count()
+                        as u32;
+            }
         }
         cases.into_iter().map(|(test, _)| test).collect()
     }

@@ -1,8 +1,6 @@
 //! Finds why attempts failed: from the evidence of their clusters, from their text, or from the record of their run.
 
 #[cfg(test)]
-mod signs;
-#[cfg(test)]
 mod tests;
 
 use multibeam_run_format::cause::{Cause, RecordedCause};

@@ -17,7 +17,7 @@ pub struct Test {
     /// have their type in brackets.
     pub name: String,
     /// Its number among the tests of this name, from 1. They are ordered by their place in the source, and then the
-    /// worst outcome comes first.
+    /// worst outcome comes first. In a JSON report of Ginkgo, those that were not selected count too.
     pub occurrence: u32,
     /// Whether it is a real test, a set-up step, or a wrapper around tests.
     pub role: TestRole,
@@ -121,9 +121,15 @@ impl Test {
         self.failed_attempt().filter(|_| is_spec).into_iter().chain(of_node)
     }
 
-    /// The messages of its [`failed_attempt`](Self::failed_attempt).
+    /// The messages of its [`failed_attempt`](Self::failed_attempt). For a flake, those of all failed attempts.
     pub fn message(&self) -> String {
-        self.failed_attempt().map(Attempt::message).unwrap_or_default()
+        let failed = self.attempts.iter().filter(|attempt| attempt.is_unsuccessful());
+        match self.outcome {
+            Outcome::Flaked => {
+                Vec::from_iter(failed.map(Attempt::message)).join("\nnext attempt: ")
+            }
+            _ => self.failed_attempt().map(Attempt::message).unwrap_or_default(),
+        }
     }
 
     /// The cause of its [`failed_attempt`](Self::failed_attempt).

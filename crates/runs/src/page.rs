@@ -28,6 +28,7 @@ use crate::run_json::add_failure_causes;
 pub use html_report::HtmlReport;
 pub use multibeam_html_report::clusters::ClusterBreakdown;
 pub use multibeam_html_report::page::formatting::{describe_failed_step, state_of};
+pub use multibeam_html_report::triage::triage_document;
 pub(crate) use run_data::failed_suite_nodes;
 
 /// Writes the HTML report of a run or of another tool's results, and returns its path. `run` defaults to the newest

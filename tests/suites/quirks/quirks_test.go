@@ -185,7 +185,8 @@ var _ = Describe("[sig-quirks] Gates", func() {
 			for ctx.Err() == nil {
 				if _, err := os.Stat(fmt.Sprint(os.Getenv("QUIRK_GATES"), "/", number)); err == nil {
 					GinkgoWriter.Printf("%s\n%s\n\nevent: stopped\ndata: x\n\nlast line\n", hostile, strings.Repeat("x", 1<<20))
-					Fail(fmt.Sprintf("message %d %s", number, hostile))
+					// Messages that differ only in a number would be one group.
+					Fail(fmt.Sprintf("message %d %s%s", number, hostile, strings.Repeat("!", number)))
 				}
 				time.Sleep(pause())
 			}

@@ -62,7 +62,7 @@ fn the_newest_run_is_compared_and_control_characters_are_escaped() {
     let (code, text, errors) = run(home.path(), &["compare"]);
     assert_eq!((code, errors.as_str()), (0, ""));
     for expected in [
-        "run 20260101-000100-bbbb: 3 targets, 3 specs\n",
+        "run 20260101-000100-bbbb: 3 targets\n",
         "1. kube-proxy=ipvs\n",
         "   fails in the only target with kube-proxy=ipvs, and in none of the 2 others\n",
         "   2 specs fail together with the same message\n",

@@ -148,11 +148,11 @@ pub(super) fn unstable_specs(table: &OutcomeTable<'_>) -> Vec<UnstableSpec> {
         let mut history = table.history(row, &row.passing);
         history.retain(|history| !matches!(history.steadiness, FailureTrend::Unknown));
         let attempts = row.passing.members().into_iter().filter_map(|index| {
-            let attempt = row.tests[index]?.failed_attempt()?;
-            let cause = attempt.cause.as_ref().map(|cause| format!(" (cause: {})", cause.title));
+            let test = row.tests[index].filter(|test| test.failed_attempt().is_some())?;
+            let cause = test.cause().map(|cause| format!(" (cause: {})", cause.title));
             Some((
                 table.target_ids[index].clone(),
-                headline(&attempt.message()) + &cause.unwrap_or_default(),
+                headline(&test.message()) + &cause.unwrap_or_default(),
             ))
         });
         (!history.is_empty()).then(|| UnstableSpec {

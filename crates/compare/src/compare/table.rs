@@ -207,9 +207,10 @@ fn collect_tests<'a>(
     earlier: &[(&'a Run, &'a TargetRun)],
 ) -> Vec<Row<'a>> {
     let all_targets = earlier.iter().chain(targets);
-    let names = newest_test_names(all_targets.map(|(_, target)| {
-        compared(target).filter(|test| test.occurrence == 1).map(|test| test.name.as_str())
-    }));
+    let names =
+        newest_test_names(all_targets.map(|(_, target)| {
+            BTreeSet::from_iter(compared(target).map(|test| test.name.as_str()))
+        }));
     let id = |test: &'a Test| {
         (names.get(test.name.as_str()).copied().unwrap_or(&test.name), test.occurrence)
     };

@@ -204,7 +204,7 @@ fn earlier_runs_distinguish_flaky_from_consistent_failures() {
     ]);
     assert_eq!(kinds, expected.iter().map(|(spec, kind)| (*spec, kind)).collect());
     let retried = compare(&[night("3", 3, "r")], &[], None).unwrap();
-    assert!(retried.unsteady[0].history[0].steadiness.is_flaky());
+    assert!(matches!(retried.unsteady[0].history[0].steadiness, FailureTrend::Flaky { .. }));
 }
 
 /// A run with a single target, in which `specs` fail and `passes` passes.

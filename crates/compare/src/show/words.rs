@@ -1,7 +1,7 @@
 //! Puts a comparison of test results into words, for all output formats. An *explanation* is a condition on target
 //! labels, such as `kube-proxy=ipvs`, that separates the targets where a spec fails from those where it passes.
 
-use multibeam_text::count;
+use multibeam_text::{count, plural};
 
 use crate::compare::{Comparison, FailureGroup, TargetHistory};
 use crate::explain::{Condition, Explanation};
@@ -27,13 +27,12 @@ pub(super) fn describe_condition(condition: &Condition) -> String {
     condition.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and ")
 }
 
-/// Describes the compared runs, targets, and specs on a single line.
+/// Describes the compared runs and targets on a single line.
 pub(super) fn describe_scope(comparison: &Comparison) -> String {
     let targets = count(comparison.targets.len(), "target");
-    let specs = count(comparison.specs, "spec");
     match comparison.runs.as_slice() {
-        [run] => format!("run {run}: {targets}, {specs}"),
-        runs => format!("{}, {targets}, {specs}: {}", count(runs.len(), "run"), list(runs)),
+        [run] => format!("run {run}: {targets}"),
+        runs => format!("{}, {targets}: {}", count(runs.len(), "run"), list(runs)),
     }
 }
 
@@ -41,13 +40,20 @@ pub(super) fn describe_scope(comparison: &Comparison) -> String {
 pub(super) fn describe_result(comparison: &Comparison) -> String {
     let (differing, everywhere) = (comparison.differing, comparison.failing_everywhere);
     let fail = |number| if number == 1 { "fails" } else { "fail" };
+    let has_nodes = comparison.targets.iter().any(|target| target.failed_suite_nodes > 0);
+    let specs = |number| match has_nodes {
+        true => {
+            format!("{} or {}", count(number, "spec"), plural(number, "suite node", "suite nodes"))
+        }
+        false => count(number, "spec"),
+    };
     match (differing, everywhere) {
         (0, 0) => "no spec fails".to_owned(),
-        (0, n) => format!("{} {} in every target, no others fail", count(n, "spec"), fail(n)),
-        (d, 0) => format!("{} {} only in some targets", count(d, "spec"), fail(d)),
+        (0, n) => format!("{} {} in every target, no others fail", specs(n), fail(n)),
+        (d, 0) => format!("{} {} only in some targets", specs(d), fail(d)),
         (d, n) => format!(
             "{} {} only in some targets, {n} {} in every target",
-            count(d, "spec"),
+            specs(d),
             fail(d),
             fail(n)
         ),

@@ -1,6 +1,7 @@
 //! Renders the newest run of each target as JUnit XML, for GitLab, Jenkins, and others. Only tests that fail the CI
 //! gate (`multibeam grid --gate`) are reported as failures. An inconclusive run is an error.
 
+use multibeam_reader::test::title;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::show::gaps::describe_stop_cause;
@@ -128,7 +129,7 @@ fn cases(
         let text = failure.map(|(cause, message)| words::describe_failure(cause, message));
         let description =
             text.as_deref().map(|text| (entry.map(words::describe_test).unwrap_or_default(), text));
-        Some(case(row.name, row.seconds(newest), outcome, description))
+        Some(case(&title(row.name, row.occurrence), row.seconds(newest), outcome, description))
     });
     run_case.into_iter().chain(tests).collect()
 }

@@ -59,9 +59,10 @@ pub(crate) fn with_causes<'a>(
     groups: impl Iterator<Item = &'a NewFailureGroup>,
     tests: &[String],
 ) -> Phrase {
+    let names = BTreeSet::from_iter(tests);
     let titles = Vec::from_iter(groups.filter_map(|group| {
         let title = &group.cause.as_ref()?.title;
-        match group.tests.iter().filter(|test| tests.is_empty() || tests.contains(test)).count() {
+        match group.tests.iter().filter(|test| tests.is_empty() || names.contains(test)).count() {
             0 => None,
             number if number == tests.len() => Some(title.clone()),
             number => Some(format!("{title} ({})", count(number, "test"))),

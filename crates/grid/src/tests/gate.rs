@@ -197,3 +197,31 @@ fn a_cause_is_only_named_for_the_failures_that_have_it() {
         ["it failed outside of its tests, in [AfterSuite]"]
     );
 }
+
+#[test]
+fn a_regression_counts_although_its_namesake_has_gone() {
+    let twin = |occurrence, outcome| {
+        let mut test = Test::new("twin".to_owned(), TestRole::Test, outcome);
+        test.occurrence = occurrence;
+        test
+    };
+    let failed = || Outcome::failure(SpecState::Failed);
+    // On the last night, the first one is filtered out, or deleted.
+    for last in [2, 1] {
+        let mut results = Results::default();
+        for night in 1..=5 {
+            let mut tests = match night {
+                1 | 2 => vec![twin(1, Outcome::Passed), twin(2, Outcome::Passed)],
+                3 | 4 => vec![twin(1, Outcome::Passed), twin(2, failed())],
+                _ => vec![twin(last, failed())],
+            };
+            tests.extend(super::passed(&["a", "b"]));
+            add(
+                &mut results,
+                Column { run: format!("r{night}"), started: night * DAY, ..Column::default() },
+                tests,
+            );
+        }
+        check(&results, Verdict::Failed, 1, 0);
+    }
+}

@@ -1,12 +1,12 @@
 //! Renders a document as lines for a terminal or a log.
 
 use multibeam_text::message::{excerpt, headline};
-use multibeam_text::{Line, Role, Table, fit_middle};
+use multibeam_text::{Line, Role, Table, fit_middle, pad, width};
 
 use super::{Block, Card, Document, Item, Phrase, Voice};
 use crate::state::State;
 
-/// How many cards are shown in full. Later ones get their heading and one line of their message.
+/// How many cards are shown in full. Later ones keep only names, and one line of each message.
 const MAX_FULL_CARDS: usize = 10;
 const MAX_CARDS: usize = 30;
 const MAX_ITEMS: usize = 10;
@@ -56,11 +56,13 @@ impl Document {
             }
             Block::List(items) => {
                 let (items, more) = self.first(items, MAX_ITEMS);
+                let labels = items.iter().filter_map(|item| Some(width(&item.label.as_ref()?.1)));
+                let label_width = labels.max().unwrap_or_default();
                 let item = |Item { label, text, notes, .. }: &Item| {
                     let (role, label) = label
                         .as_ref()
                         .map_or((Role::Plain, "-"), |(state, label)| (role_of(*state), label));
-                    let first = line(role, &format!("{label} "))
+                    let first = line(role, &(pad(label, label_width) + " "))
                         .with(Role::Plain, &fit_middle(text, MAX_COLUMNS));
                     Vec::from_iter(
                         [first]
@@ -105,18 +107,23 @@ impl Document {
 
     fn card(&self, card: &Card, index: usize, indent: &str) -> Vec<Line> {
         let mut lines = Vec::from_iter((1..=MAX_FULL_CARDS).contains(&index).then(Line::new));
+        if index == MAX_FULL_CARDS {
+            lines.push(Line::styled(
+                Role::Dim,
+                &format!("{indent}the next ones lack details ({})", self.rest),
+            ));
+        }
         lines.push(heading(&card.heading, card.state, indent));
-        let indent = format!("{indent}  ");
         for block in &card.blocks {
-            match block {
-                _ if index < MAX_FULL_CARDS => lines.extend(self.lines(block, &indent)),
-                Block::Message(message) => {
-                    lines
-                        .push(Line::styled(Role::Dim, &format!("{indent}| {}", headline(message))));
-                    break;
-                }
-                _ => {}
-            }
+            let short = match block {
+                _ if index < MAX_FULL_CARDS => block,
+                Block::Message(message) => &Block::Message(headline(message)),
+                Block::List(items) => &Block::List(
+                    items.iter().map(|item| Item { notes: Vec::new(), ..item.clone() }).collect(),
+                ),
+                _ => continue,
+            };
+            lines.extend(self.lines(short, &format!("{indent}  ")));
         }
         lines
     }

@@ -1,6 +1,8 @@
 //! Tests cause detection on real failures. Each file in `tests/faults` comes from a run of Kubernetes' suite on a
 //! cluster with one injected fault. It holds the prefixes of the correct cause titles, and abridged evidence.
 
+mod signs;
+
 use multibeam_evidence::cause::FailureObservations;
 use multibeam_evidence::record::{Evidence, FailedSpecEvidence};
 use serde_json::{Value, from_value};

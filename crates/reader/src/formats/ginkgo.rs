@@ -90,8 +90,14 @@ impl<'a> Reader<'a> {
             self.content
                 .merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotUnderstood));
         }
+        let defined_at =
+            (!summary.file.is_empty()).then(|| format!("{}:{}", summary.file, summary.line));
         if summary.is_spec() && summary.is_unselected() {
             self.content.roster.add(summary);
+            if !self.content.roster.is_partial {
+                self.content.unselected.push((summary.name(), defined_at));
+            }
+            return Ok(());
         }
         let message = summary.failure_message.as_deref().unwrap_or_default();
         let Some(ending) = outcome(summary.state, message).filter(|_| !summary.is_unselected())
@@ -113,8 +119,7 @@ impl<'a> Reader<'a> {
             Ok(nanos) => test.took = Some(Duration::from_nanos(nanos)),
             Err(_) => test.unread_time = Some((summary.run_time as f64 / 1e9).to_string().into()),
         }
-        test.defined_at =
-            (!summary.file.is_empty()).then(|| format!("{}:{}", summary.file, summary.line));
+        test.defined_at = defined_at;
         if summary.is_spec() {
             let (disposition, process) =
                 (SpecDisposition::from_summary(summary), summary.parallel_process);

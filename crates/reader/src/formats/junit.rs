@@ -53,10 +53,10 @@ struct Case {
     failure: Option<(SpecState, String)>,
     /// The message of its `<skipped>`.
     skipped: Option<String>,
-    /// The messages of its further `<failure>` elements.
-    further: Vec<String>,
-    /// The messages of the attempts that failed before the last one.
-    retries: Vec<String>,
+    /// Its further `<failure>` elements.
+    further: Vec<AttemptFailure>,
+    /// The failures of its other attempts.
+    retries: Vec<AttemptFailure>,
     /// A description of an unrecognised status or element.
     unknown: Option<String>,
     texts: FailedCaseText,
@@ -257,14 +257,12 @@ impl<R: Read> Reader<'_, R> {
         let mut test = cases::test_from_case(&class, &name, outcome);
         test.times_run = test.times_run.saturating_add(case.retries.len() as u32);
         test.is_listed = test.role == TestRole::Test && (is_ginkgo_suite || is_listed);
-        let only = |message| AttemptFailure { message, ..AttemptFailure::default() };
-        let retry =
-            |message| Attempt::new(Outcome::failure(SpecState::Failed), vec![only(message)]);
+        let retry = |failure| Attempt::new(Outcome::failure(SpecState::Failed), vec![failure]);
         test.attempts = case.retries.into_iter().map(retry).collect();
         if let Some((_, attribute)) = &case.failure {
             let mut last =
                 message::failed_attempt(&name, test.outcome.clone(), attribute, &case.texts);
-            last.failures.extend(case.further.into_iter().map(only));
+            last.failures.extend(case.further);
             test.attempts.push(last);
             test.defined_at = message::definition_in(&case.texts.output.text);
         }
@@ -281,6 +279,23 @@ impl<R: Read> Reader<'_, R> {
             *suite.scope_by_class.entry(class).or_insert(self.last_scope)
         });
         self.content.add(test, scope)
+    }
+
+    /// Reads an element with a failure that is not the case's first one, through its end tag.
+    fn read_other_failure(&mut self, failures: &mut Vec<AttemptFailure>) -> Result<(), FileError> {
+        let (attribute, mut texts, mut depth) = (self.message(), FailedCaseText::default(), 1);
+        self.xml.capture_failure();
+        while depth > 0
+            && let Some(event) = self.xml.next_event()?
+        {
+            depth += if event == ElementEvent::End { -1 } else { 1 };
+        }
+        self.xml.take_text(&mut texts);
+        if failures.len() < MAX_FURTHER_FAILURES {
+            failures
+                .extend(message::failed_attempt("", Outcome::SKIPPED, &attribute, &texts).failures);
+        }
+        Ok(())
     }
 
     /// Reads the elements within a case.
@@ -312,18 +327,16 @@ impl<R: Read> Reader<'_, R> {
                 }
                 "skipped" => case.skipped = Some(self.message()),
                 "flakyFailure" | "flakyError" | "rerunFailure" | "rerunError" | "rerun" => {
-                    case.retries.extend(
-                        (case.retries.len() < MAX_FURTHER_FAILURES).then(|| self.message()),
-                    );
+                    self.read_other_failure(&mut case.retries)?;
+                    depth -= 1;
                 }
                 "system-err" if case.failure.is_some() => self.xml.capture_output(),
                 "system-out" if case.failure.is_some() && case.texts.output.text.is_empty() => {
                     self.xml.capture_output()
                 }
                 "failure" | "error" => {
-                    case.further.extend(
-                        (case.further.len() < MAX_FURTHER_FAILURES).then(|| self.message()),
-                    );
+                    self.read_other_failure(&mut case.further)?;
+                    depth -= 1;
                 }
                 other => {
                     let other = other.to_ascii_lowercase();
@@ -348,7 +361,7 @@ impl Case {
             | "pending" | "untested" => {
                 return self.skipped = Some(String::new());
             }
-            "flaky" => return self.retries = vec![String::new()],
+            "flaky" => return self.retries = vec![AttemptFailure::default()],
             "fail" | "failed" | "failure" | "error" | "errored" | "broken" => SpecState::Failed,
             "panicked" => SpecState::Panicked,
             "timedout" | "timeout" => SpecState::TimedOut,

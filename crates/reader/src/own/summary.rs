@@ -141,7 +141,9 @@ fn reported_status(run: &RunJson, target: &TargetJson) -> ReportedRunStatus {
         None => incomplete("it has no verdict".to_owned()),
         Some(Verdict::Passed) => ReportedRunStatus::Passed,
         Some(Verdict::Failed) => ReportedRunStatus::Failed,
-        Some(other) => incomplete(target.cause.clone().unwrap_or_else(|| other.to_string())),
+        Some(_) => incomplete(
+            target.cause.clone().unwrap_or_else(|| "specs were lost or not run".to_owned()),
+        ),
     }
 }
 

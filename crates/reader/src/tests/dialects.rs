@@ -248,3 +248,30 @@ fn the_suite_nodes_of_ginkgo_1_are_no_tests() {
         "<testsuite name='E2E'><testcase name='BeforeSuite'><failure/></testcase></testsuite>";
     assert_eq!(read(&[("junit.xml", xml)]).targets[0].tests[0].role, crate::test::TestRole::Setup);
 }
+
+#[test]
+fn further_failures_and_retries_keep_their_text() {
+    let xml = "<testsuite><testcase name='a'><failure message='first'/><error>second</error></testcase>\
+        <testcase name='b'><flakyFailure message='early'><stackTrace>at B.java:7</stackTrace></flakyFailure></testcase></testsuite>";
+    let run = read(&[("junit.xml", xml)]);
+    let [failed, flake] = &run.targets[0].tests[..] else { panic!("{run:?}") };
+    assert_eq!([failed.message(), flake.message()], ["first\nthen: second", "early"]);
+    assert_eq!(flake.attempts[0].failures[0].stack.trim(), "at B.java:7");
+}
+
+#[test]
+fn a_filter_does_not_renumber_specs_of_one_name() {
+    let spec = |line: u32, state: &str| {
+        format!(
+            r#"{{"LeafNodeType":"It","LeafNodeText":"twin","State":"{state}","LeafNodeLocation":{{"FileName":"a.go","LineNumber":{line}}}}}"#
+        )
+    };
+    let specs = [spec(10, "passed"), spec(9, "skipped"), spec(11, "pending")].join(",");
+    let run = read(&[(
+        "report.json",
+        &format!(
+            r#"[{{"SuitePath":"/","SuiteDescription":"s","SuiteSucceeded":true,"SpecReports":[{specs}]}}]"#
+        ),
+    )]);
+    assert_eq!(Vec::from_iter(run.targets[0].specs().map(|test| test.id())), [("twin", 2)]);
+}
