@@ -1,6 +1,7 @@
 //! The reasons why `multibeam grid --gate`, which passes or fails a CI job based on the test history, does not pass.
 //! Every output format shows them.
 
+use multibeam_reader::test::title;
 use std::fmt;
 
 use multibeam_reader::recorded::MatrixScope;
@@ -27,6 +28,9 @@ pub struct GateBlocker {
     pub hint: String,
     /// The affected tests.
     pub tests: Vec<String>,
+    /// The number of each among the tests of its name.
+    #[serde(skip)]
+    occurrences: Vec<u32>,
 }
 
 /// A target (a configuration under test) whose recorded runs do not prove that it passes.
@@ -87,23 +91,30 @@ impl InconclusiveTarget {
 
 impl GateBlocker {
     pub(crate) fn unknown(target: &str, message: String, hint: &str) -> Self {
-        Self {
-            verdict: Verdict::Unknown,
-            target: target.to_owned(),
-            message,
-            hint: hint.to_owned(),
-            tests: Vec::new(),
-        }
+        Self { verdict: Verdict::Unknown, ..Self::failed(target, message, hint, []) }
     }
 
-    pub(crate) fn failed(target: &str, message: String, hint: &str, tests: Vec<String>) -> Self {
+    pub(crate) fn failed<'a>(
+        target: &str,
+        message: String,
+        hint: &str,
+        tests: impl IntoIterator<Item = (&'a str, u32)>,
+    ) -> Self {
+        let (tests, occurrences) =
+            tests.into_iter().map(|(name, number)| (name.to_owned(), number)).unzip();
         Self {
             verdict: Verdict::Failed,
             target: target.to_owned(),
             message,
             hint: hint.to_owned(),
             tests,
+            occurrences,
         }
+    }
+
+    /// The names of its tests, for people.
+    pub(crate) fn titles(&self) -> impl Iterator<Item = String> {
+        self.tests.iter().zip(&self.occurrences).map(|(name, number)| title(name, *number))
     }
 }
 

@@ -20,11 +20,11 @@ const SEVERAL_NAMES_HINT: &str =
 impl GateReport {
     /// Collects the blockers, and derives the verdict from them.
     pub(crate) fn decide_verdict(mut self) -> Self {
-        let mut failing: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        let mut failing: BTreeMap<&str, Vec<(&str, u32)>> = BTreeMap::new();
         for (target, test) in
             self.digest.tests(TestClassification::Failing).chain(self.old_failures())
         {
-            failing.entry(&target.name).or_default().push(test.test.clone());
+            failing.entry(&target.name).or_default().push(test.id());
         }
         let mut blockers = Vec::from_iter(failing.into_iter().map(|(target, tests)| {
             let verb = plural(tests.len(), "fails", "fail");
@@ -33,7 +33,7 @@ impl GateReport {
             GateBlocker::failed(target, message, FIX_TESTS_HINT, tests)
         }));
         for group in self.coverage_losses() {
-            let specs = Vec::from_iter(group.specs.iter().map(|spec| spec.spec.clone()));
+            let specs = Vec::from_iter(group.specs.iter().map(|spec| (spec.spec.as_str(), 1)));
             let message = format!(
                 "{} did not run {}",
                 count(specs.len(), "spec"),

@@ -52,16 +52,16 @@ impl GateReport {
     }
 }
 
-/// Appends the hint of a blocker (a reason why the gate does not pass) to the matching cases. If there are none, adds a
-/// case for the blocker itself.
+/// Appends the hint of a blocker (a reason why the gate does not pass) to the cases that it is about. If there are none,
+/// adds a case for the blocker itself.
 fn add_blocker(suites: &mut Vec<Suite>, blocker: &GateBlocker) {
-    let GateBlocker { verdict, target, message, hint, tests } = blocker;
+    let GateBlocker { verdict, target, message, hint, .. } = blocker;
     let outcome = if *verdict == Verdict::Failed { Outcome::Failed } else { Outcome::Error };
-    let tests = BTreeSet::from_iter(tests);
+    let titles = BTreeSet::from_iter(blocker.titles());
     let cases =
         suites.iter_mut().filter(|suite| suite.name == *target).flat_map(|suite| &mut suite.cases);
     let matching = Vec::from_iter(cases.filter(|case| {
-        case.outcome == outcome && (tests.is_empty() || tests.contains(&case.name))
+        case.outcome == outcome && (titles.is_empty() || titles.contains(&case.name))
     }));
     let text = format!("hint: {hint}");
     if matching.is_empty() {

@@ -57,7 +57,7 @@ impl Document {
             Block::List(items) => {
                 let (items, more) = self.first(items, MAX_ITEMS);
                 let labels = items.iter().filter_map(|item| Some(width(&item.label.as_ref()?.1)));
-                let label_width = labels.max().unwrap_or_default();
+                let label_width = labels.max().unwrap_or(1);
                 let item = |Item { label, text, notes, .. }: &Item| {
                     let (role, label) = label
                         .as_ref()

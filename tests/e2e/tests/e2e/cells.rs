@@ -42,8 +42,11 @@ fn slow_each_cell_is_a_job_with_its_own_skips_and_the_file_says_which_are_missin
         ["v4", "v6"].map(|name| suite.results().target(name)["specs"]["selected"].clone());
     assert_eq!(selected, [1, 2]);
     let output = suite.output("grid --gate --strict", 0);
-    assert_has(&output, &["v4 also skips\n  IPv6|dual: only v4", "v6 also skips\n  dual: only v6"]);
-    assert_has(&output, &["1 spec is selected, but runs in no target", "    is dual\n"]);
+    assert_has(
+        &output,
+        &["v4 also skips\n    IPv6|dual: only v4", "v6 also skips\n    dual: only v6"],
+    );
+    assert_has(&output, &["1 spec is selected, but runs in no target", "    - is dual\n"]);
 
     write("dual|routes");
     suite.output("run -f run.yaml --target v6", 0);

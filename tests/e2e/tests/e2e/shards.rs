@@ -91,7 +91,9 @@ fn slow_shards_of_the_zoo_give_the_results_of_one_run() {
     );
     let summary = fs::read_to_string(merge_job.path().join("summary.md")).unwrap();
     assert!(
-        summary.starts_with("## The run failed\n\n### ") && summary.contains("states.go:"),
+        summary.starts_with("## The run failed\n")
+            && summary.contains("### 31 specs failed")
+            && summary.contains("states.go:"),
         "{summary}"
     );
 

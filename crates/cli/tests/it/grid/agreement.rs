@@ -185,7 +185,7 @@ fn assert_commands_agree(dialect: Dialect, letters: &str, build_passed: Option<b
         assert!(letter == 'S' || !skipped.contains(&format!("p.Test{index}")), "test {index}");
         let actual = (
             page.contains(&format!("p.Test{index}")),
-            page.contains(&format!("<li>p.Test{index}</li>")),
+            page.contains(&format!("flaky</span> p.Test{index}<")),
         );
         assert_eq!(actual, (matches!(letter, 'F' | 'R'), letter == 'R'), "test {index}");
     }
