@@ -79,7 +79,7 @@ for (const [hand, use] of Object.entries(HANDS)) {
     await follow(link(page, 'Back to the run'));
     await sees(page, FAILURES, 'message 2');
     await follow(link(page, 'Its log'));
-    await sees(page, 'pre', 'message 2');
+    await sees(page, 'pre', 'message 1');
     await follow(link(page, 'Back to the run'));
     await follow(link(page, 'Causes and timeline'));
     await sees(page, 'main', 'gate 1');

@@ -224,9 +224,14 @@ fn run_coverage<'a>(
         };
         (name(cell.test), outcome)
     });
+    let mut selected = Vec::from_iter(selected);
+    // Only a renamed spec is out of place.
+    if !selected.is_sorted_by(|a, b| a.0 < b.0) {
+        selected = BTreeMap::from_iter(selected).into_iter().collect();
+    }
     RunCoverage {
         run: &run.column.run,
-        selected: BTreeMap::from_iter(selected).into_iter().collect(),
+        selected,
         metadata: run.metadata.as_ref(),
         blockers: run
             .cells

@@ -218,7 +218,7 @@ impl<'a> Details<'a> {
                     (log_block(if number == 1 { "Message" } else { "Then it failed again" }, &failure.message, failure_bytes / 3, &rest))
                 }
                 @if !failure.location.is_empty() {
-                    p { "At " (source_link(&failure.location, target)) @if !failure.node.is_empty() { ", in " (escape_unprintable(&failure.node)) } }
+                    p { "At " (source_link(&failure.location, target)) @if !["", "It"].contains(&failure.node.as_str()) { ", in " (escape_unprintable(&failure.node)) } }
                 }
                 @if !failure.stack.trim().is_empty() { (collapsible("Stack", &log_block("Stack", &failure.stack, failure_bytes / 5, &rest))) }
             }
