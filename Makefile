@@ -69,7 +69,7 @@ trial: ## kill -9 in each step of the ledger's life while 500 reports/s arrive, 
 	@tools/need cargo
 	tests/benchmarks/ledger/run trial
 
-soak: ## the simulation and the ten searches, side by side, for SOAK_MINUTES (60)
+soak: ## the simulation and the searches, side by side, for SOAK_MINUTES (60)
 	@tools/soak
 
 image: ## the static container image, checked; needs no container engine

@@ -108,7 +108,7 @@ jobs:
       - name: Gate
         env:
           RUN: ${{ steps.merge.outputs.run }}
-        run: multibeam grid history "$RUN" --gate --strict --github --html grid.html
+        run: multibeam grid history "$RUN" --gate --github --html grid.html
       # Only after a good night: otherwise the history would forget that a lost spec has ever run.
       - name: Keep the last 14 nights
         run: printf '%s\n' history/* | sort -V | head -n -14 | xargs -r rm -r

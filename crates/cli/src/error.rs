@@ -1,5 +1,6 @@
 //! The exit statuses ([`Exit`]) and errors ([`CliError`]) of commands.
 
+use multibeam_model::judgement::Judgement;
 use std::error::Error;
 use std::process::ExitCode;
 use std::{fmt, io};
@@ -52,6 +53,12 @@ impl From<ErrorKind> for Exit {
 impl From<Verdict> for Exit {
     fn from(verdict: Verdict) -> Self {
         Self(verdict.exit_status())
+    }
+}
+
+impl From<Judgement> for Exit {
+    fn from(judgement: Judgement) -> Self {
+        Self(judgement.exit_status())
     }
 }
 

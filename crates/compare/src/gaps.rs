@@ -1,7 +1,7 @@
 //! Finds coverage gaps: specs that have stopped running in a target, and specs that run in no target.
 //!
 //! `multibeam grid` and `multibeam compare` both build a [`TargetTimeline`] for each target (configuration under test),
-//! and pass them to [`CoverageGaps::new`]. A gap can fail the strict CI gate (`grid --gate`), unless a *note* (an entry in the
+//! and pass them to [`CoverageGaps::new`]. A gap can fail the CI gate (`grid --gate`), unless a *note* (an entry in the
 //! user's known-failures file) accepts it.
 
 pub mod heuristics;
@@ -38,7 +38,7 @@ pub type NoteLookup<'a> = &'a dyn Fn(usize, &[&str]) -> Vec<Option<String>>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CoverageGaps {
-    /// Specs that have stopped running. Groups that fail a strict gate come first.
+    /// Specs that have stopped running. Groups that fail the gate come first.
     pub stopped: Vec<StoppedSpecGroup>,
     /// Specs that are selected but run in no target, excluding those in `stopped`.
     pub run_nowhere: Vec<SkippedSpecs>,
@@ -203,7 +203,7 @@ impl CoverageGaps {
 }
 
 impl StoppedSpecGroup {
-    /// Whether the group fails `grid --gate` in strict mode. There are two exemptions: a note accepts the gap, or the
+    /// Whether the group fails `grid --gate`. There are two exemptions: a note accepts the gap, or the
     /// specs were deleted from the suite while most other specs remain.
     pub fn is_coverage_loss(&self) -> bool {
         (self.cause != NotRunCause::Removed || self.has_suite_shrunk) && self.note.is_none()

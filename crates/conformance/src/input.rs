@@ -78,17 +78,22 @@ pub fn read_archive(
 }
 
 /// Calls `visit_file` with the path and content of every file in a tar archive, with the same limits and checks as
-/// [`read_archive`]. Returns false if the stream is not an archive.
+/// [`read_archive`], except for the links whose path `may_skip_link` accepts. Returns false if the stream is not an archive.
 ///
 /// # Errors
 /// If the archive is damaged, has an unsafe entry, or exceeds a limit.
 pub fn visit_archive_files(
     input: impl Read,
     display_path: &str,
+    may_skip_link: fn(&str) -> bool,
     visit_file: &mut dyn FnMut(&str, &mut dyn Read),
 ) -> Result<bool, InputError> {
     let mut limit_checker = EvidenceCollector::new(display_path.to_owned());
     archive::visit_entries(input, display_path, &mut |entry| {
+        let entry = match entry {
+            Err(InputError::Entry { entry, .. }) if may_skip_link(&entry) => None,
+            other => other?,
+        };
         let Some((path, _, content)) = entry else { return limit_checker.count_entry() };
         limit_checker.count_file(path)?;
         visit_file(path, content);

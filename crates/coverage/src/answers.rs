@@ -6,6 +6,7 @@ mod requests;
 mod summary;
 mod todo;
 
+use crate::store::add::MAX_PAUSE_MINUTES;
 use multibeam_conformance::MinorRelease;
 use rusqlite::{Row, params};
 use serde::Serialize;
@@ -169,6 +170,23 @@ impl Store {
             return Err(StoreError::Operations(release));
         }
         Ok(Scope { release, run: run.map(str::to_owned) })
+    }
+
+    /// The name of the newest run of a release. Runs named `RUN/...` are parts of `RUN`, unless a pause lies between them.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub fn newest_run(&self, release: MinorRelease) -> Result<Option<String>, StoreError> {
+        let newest = self.all_runs()?.into_iter().find(|run| run.release == release);
+        let Some(Run { name, begins, .. }) = newest else { return Ok(None) };
+        let Some((whole, _)) = name.rsplit_once('/') else { return Ok(Some(name)) };
+        let is_apart: bool = self.database().query_row(
+            "select exists (select 1 from runs where release = ?1 and instr(name || '/', ?2 || '/') = 1
+                and (julianday(?3) - julianday(ends)) * 24 * 60 > ?4)",
+            params![encode_release(release), whole, begins, MAX_PAUSE_MINUTES],
+            |row| row.get(0),
+        )?;
+        Ok(Some(if is_apart { name } else { whole.to_owned() }))
     }
 
     /// Whether the store has an audit log for this release.

@@ -11,6 +11,7 @@ mod fast_path;
 mod json_lines;
 mod lines;
 mod open;
+mod parts;
 mod providers;
 mod record;
 mod wrapped;
@@ -37,10 +38,13 @@ const MAX_THREADS: usize = 8;
 /// How many blocks, and how many results, can be queued for each parser thread.
 const QUEUE_CAPACITY: usize = 2;
 
-/// Converts a log to JSON lines if its first bytes show another layout: a JSON array or event list, objects
-/// concatenated without newlines, or objects that span several lines. Otherwise returns it unchanged.
+/// Converts a log to JSON lines if its first bytes show another layout: a container's log, a JSON array or event list,
+/// objects concatenated without newlines, or objects that span several lines. Otherwise returns it unchanged.
 fn to_json_lines(input: BoxedReader) -> io::Result<BoxedReader> {
     let (head, input) = peek_head(input)?;
+    if parts::is_container_log(&head) {
+        return Ok(Box::new(parts::JoinedLines::new(input)));
+    }
     let event_nesting_depth = json_lines::event_depth(&head);
     let mut lines = head.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty());
     let is_object = |line: &[u8]| {

@@ -73,6 +73,8 @@ pub struct ProvenCause {
     pub proof: String,
     /// The affected nodes; empty if the fault is not specific to any.
     pub nodes: Vec<String>,
+    /// Whether the probe has proved the fault.
+    pub is_probed: bool,
 }
 
 /// Everything that workers observed about a failed spec and its cluster, including after the failure.
@@ -282,6 +284,7 @@ fn cause_with_title((title, advice): TitleAndAdvice, proof: String, node: &str) 
         advice: advice.to_owned(),
         proof,
         nodes,
+        is_probed: false,
     }
 }
 

@@ -147,6 +147,9 @@ pub struct Catalog {
     /// not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_seed: Option<i64>,
+    /// Whether Go's `TestMain` may fail the suite after its specs. Catalogs from before 0.9 do not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub may_fail_in_test_main: Option<bool>,
 }
 
 /// The discovery results from which a catalog is built.
@@ -250,6 +253,7 @@ impl Catalog {
             required_tests: inputs.required_tests,
             own_settings: inputs.own_settings,
             own_seed: (seed != inputs.seed).then_some(seed),
+            may_fail_in_test_main: None,
         })
     }
 

@@ -46,6 +46,7 @@ pub fn catalog<'a>(names: impl IntoIterator<Item = &'a str>) -> Catalog {
         required_tests: Vec::new(),
         own_settings: Vec::new(),
         own_seed: None,
+        may_fail_in_test_main: None,
     }
 }
 

@@ -1,10 +1,10 @@
-//! Reads Multibeam runs from an archive, exactly as if it had been unpacked.
+//! Reads the runs in an archive, exactly as if it had been unpacked.
 
 use multibeam_model::Timestamp;
 use multibeam_reader::unpack::UnpackedRuns;
 use multibeam_reader::{ReadError, Run, RunLocation, RunLocationKind, recorded};
 
-/// All runs at `archive`; `None` unless it is an archive that contains a Multibeam run.
+/// All runs at `archive`; `None` unless it is an archive that contains a Multibeam run, or several runs.
 pub(crate) fn read_archived_runs(
     archive: &RunLocation,
     now: Timestamp,

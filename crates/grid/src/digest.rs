@@ -3,6 +3,7 @@
 
 use crate::new_failures::NewFailureGroup;
 use crate::new_failures::group_new_failures;
+use multibeam_model::judgement::Judgement;
 use multibeam_reader::test::title;
 use multibeam_run_format::cause::Cause;
 
@@ -23,8 +24,8 @@ const FORMAT: u32 = 1;
 pub struct Digest {
     /// The version of this format.
     pub format: u32,
-    /// Whether there are new consistent failures.
-    pub verdict: Verdict,
+    /// The verdict of the gate.
+    pub verdict: Judgement,
     /// Groups of tests that have a known cause, or that started failing together. Causes come first, and then consistent
     /// failures.
     pub causes: Vec<NewFailureGroup>,
@@ -35,18 +36,6 @@ pub struct Digest {
     pub(crate) failure_threshold: usize,
 }
 
-/// The verdict of the gate, which decides whether a nightly job passes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Verdict {
-    /// No test has started failing consistently.
-    Passed,
-    /// At least one test has started failing consistently.
-    Failed,
-    /// The newest runs are inconclusive: they are broken, incomplete, or too old, or there are none.
-    Unknown,
-}
-
 /// The summary of one target's newest runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename = "TargetNews", rename_all = "camelCase")]
@@ -55,7 +44,7 @@ pub struct TargetDigest {
     pub name: String,
     /// The target's overall status.
     pub status: Status,
-    /// Whether the target has had no run for a long time. If so, its tests do not affect the verdict.
+    /// Whether the target has had no run for a long time. If so, its tests prove nothing.
     pub stale: bool,
     /// The newest finished run.
     pub run: Option<String>,
@@ -156,24 +145,12 @@ impl TestDigest {
 }
 
 impl Digest {
-    /// Summarizes a grid.
+    /// Summarizes a grid. The verdict is left to the gate's report.
     pub(crate) fn from_grid(grid: &Grid<'_>) -> Self {
         let targets: Vec<TargetDigest> = grid.series.iter().map(target_digest).collect();
-        // A target that is no longer run never changes, and must not fail the gate forever.
-        let fresh: Vec<&TargetDigest> = targets.iter().filter(|target| !target.stale).collect();
-        let has_regression = |target: &&TargetDigest| {
-            target.tests.iter().any(|test| test.kind == TestClassification::Failing)
-        };
-        let verdict = if fresh.iter().any(has_regression) {
-            Verdict::Failed
-        } else if fresh.is_empty() || fresh.iter().any(|target| target.unclear.is_some()) {
-            Verdict::Unknown
-        } else {
-            Verdict::Passed
-        };
         Self {
             format: FORMAT,
-            verdict,
+            verdict: Judgement::default(),
             causes: group_new_failures(grid, &targets),
             targets,
             failure_threshold: grid.rules.failures,
@@ -213,9 +190,11 @@ fn target_digest(series: &Series<'_>) -> TargetDigest {
         None => Some("no run has ended"),
         Some(reason) => reason.or(series.is_stale.then_some("there is no newer run")),
     };
-    let has_regression = tests.iter().any(|test| test.kind == TestClassification::Failing);
+    let has_failed = tests
+        .iter()
+        .any(|test| matches!(test.kind, TestClassification::Failing | TestClassification::Old));
     let inconclusive_reason = inconclusive_reason.map(str::to_owned).or_else(|| {
-        let index = unreadable_among_failures(series).filter(|_| !has_regression)?;
+        let index = unreadable_among_failures(series).filter(|_| !has_failed)?;
         Some(format!("tests fail, and run {}, which may decide how, cannot be read", run_id(index)))
     });
     let before_failures = || {

@@ -15,7 +15,7 @@ use multibeam_model::spec_text::matches_query;
 use multibeam_reader::NoResultCause;
 
 use crate::digest::{Digest, TargetDigest, TestClassification, TestDigest, changes_between_runs};
-use crate::gate::{GateBlocker, InconclusiveTarget};
+use crate::gate::GateBlocker;
 use crate::grid::Grid;
 use crate::history::{Histories, RunFileListing, build_target_histories};
 use crate::notes::{KnownFailureNotes, TargetIdentity};
@@ -35,10 +35,6 @@ pub struct GateReport {
     pub blockers: Vec<GateBlocker>,
     /// The targets that were removed from their run file.
     pub(crate) retired_targets: BTreeSet<String>,
-    pub(crate) inconclusive: Vec<InconclusiveTarget>,
-    /// Whether the runs of the selected targets have different names.
-    has_several_names: bool,
-    is_strict: bool,
 }
 
 impl GateReport {
@@ -53,7 +49,7 @@ impl GateReport {
         let mut histories = build_target_histories(results, query);
         let is_unfiltered = query.targets.is_empty() && query.labels.is_empty();
         let mut inconclusive =
-            if is_unfiltered { InconclusiveTarget::find_never_run(&histories) } else { Vec::new() };
+            if is_unfiltered { GateBlocker::find_never_run(&histories) } else { Vec::new() };
         histories.retain(|_, target| {
             target.runs.retain(|run| {
                 run.column.end != ColumnStatus::Running
@@ -66,7 +62,7 @@ impl GateReport {
             .filter(|(_, target)| target.run_file_listing == RunFileListing::Retired);
         let retired = BTreeSet::from_iter(retired.map(|(name, _)| (*name).to_owned()));
         inconclusive.extend(
-            histories.values().filter_map(|target| InconclusiveTarget::from_history(target, grid)),
+            histories.values().filter_map(|target| GateBlocker::from_history(target, grid)),
         );
         let runs = histories.values().flat_map(|target| &target.runs);
         let has_several_names =
@@ -99,24 +95,14 @@ impl GateReport {
                 target_digest.changes = changes_between_runs(series, baseline, newest);
             }
         }
-        Self {
-            digest,
-            gaps,
-            blockers: Vec::new(),
-            retired_targets: retired,
-            inconclusive,
-            has_several_names,
-            is_strict: false,
-        }
-        .decide_verdict()
+        Self { digest, gaps, blockers: Vec::new(), retired_targets: retired }
+            .decide_verdict(inconclusive, has_several_names)
     }
 
-    /// Makes the gate also fail for tests that have failed since the oldest available run, and for specs that have
-    /// stopped running.
-    #[must_use]
-    pub fn into_strict(mut self) -> Self {
-        self.is_strict = true;
-        self.decide_verdict()
+    /// The lines that would accept all failures of the gate as known.
+    pub fn known_lines(&self) -> Vec<&str> {
+        let lines = self.blockers.iter().flat_map(|blocker| &blocker.known);
+        BTreeSet::from_iter(lines.map(String::as_str)).into_iter().collect()
     }
 
     /// The status of a target, in a word.
@@ -130,11 +116,10 @@ impl GateReport {
 
     /// The specs that have stopped running and fail the gate.
     pub(crate) fn coverage_losses(&self) -> impl Iterator<Item = &StoppedSpecGroup> {
-        self.gaps.stopped.iter().filter(|group| self.is_strict && group.is_coverage_loss())
+        self.gaps.stopped.iter().filter(|group| group.is_coverage_loss())
     }
 
-    /// The tests that have failed since the oldest available run; empty unless the gate is strict. A test that no
-    /// longer runs counts as stopped instead.
+    /// The tests that have failed since the oldest available run. A test that no longer runs counts as stopped instead.
     pub(crate) fn old_failures(&self) -> Vec<(&TargetDigest, &TestDigest)> {
         let mut stopped = BTreeMap::new();
         let old = self.digest.tests(TestClassification::Old).filter(|(target, test)| {
@@ -143,17 +128,12 @@ impl GateReport {
                     self.gaps.stopped_specs_in(&target.name).into_iter().map(|(_, name)| name),
                 )
             };
-            self.is_strict
-                && !stopped.entry(&target.name).or_insert_with(names).contains(test.test.as_str())
+            !stopped.entry(&target.name).or_insert_with(names).contains(test.test.as_str())
         });
         old.collect()
     }
 
-    pub(crate) fn is_strict(&self) -> bool {
-        self.is_strict
-    }
-
-    /// How many specs that have stopped running in a target would fail a strict gate.
+    /// How many specs that have stopped running in a target fail the gate.
     pub fn lost_spec_count(&self, target: &str) -> usize {
         self.gaps
             .stopped_specs_in(target)

@@ -4,6 +4,7 @@
 //! A *column* holds the results of one target in one run. A *job* is one invocation of Multibeam, and `multibeam merge`
 //! combines the results of several jobs into one run.
 
+use multibeam_text::version::ClusterVersion;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use multibeam_reader::recorded::{MatrixScope, TargetRunMetadata};
 use crate::notes::KnownFailureNotes;
 use crate::query::GridQuery;
 use crate::renames::{self, Renames};
-use crate::results::{ColumnResults, ColumnStatus, Results};
+use crate::results::{Column, ColumnResults, ColumnStatus, Results};
 
 /// The histories of the selected targets, by target name.
 pub(crate) type Histories<'a> = BTreeMap<&'a str, TargetRunHistory<'a>>;
@@ -23,6 +24,8 @@ pub(crate) struct TargetRunHistory<'a> {
     /// Sorted newest first.
     pub(crate) runs: Vec<&'a ColumnResults>,
     pub(crate) run_file_listing: RunFileListing,
+    /// Whether it is named after the version of its cluster, which has been upgraded since.
+    pub(crate) is_upgraded: bool,
     pub(crate) renames: Renames,
 }
 
@@ -59,6 +62,7 @@ pub(crate) fn build_target_histories<'a>(results: &'a Results, query: &GridQuery
             TargetRunHistory {
                 renames: renames::detect_renames(&runs, results),
                 run_file_listing: listing,
+                is_upgraded: is_upgraded(&runs[0].column, &all_runs),
                 runs,
             },
         )
@@ -133,6 +137,20 @@ fn deduplicated_columns<'a>(
     });
     all_runs.sort_by_cached_key(|run| Reverse(run.column.sort_key()));
     all_runs
+}
+
+/// Whether a later run has another patch of the release after which a target is named, or is the first with a newer
+/// release. `newest` is the target's newest column.
+fn is_upgraded(newest: &Column, all_runs: &[&ColumnResults]) -> bool {
+    let release = |column: &Column| ClusterVersion::parse(&column.target).api_release();
+    let Some(own) = release(newest) else { return false };
+    let (later, earlier): (Vec<&Column>, Vec<_>) =
+        all_runs.iter().map(|run| &run.column).partition(|column| column.started > newest.started);
+    let known = BTreeSet::from_iter(earlier.into_iter().filter_map(release));
+    later
+        .into_iter()
+        .filter_map(release)
+        .any(|next| next == own || next > own && !known.contains(&next))
 }
 
 /// Checks whether the latest use of a target's run file, after the target's `newest` run, still lists the target.

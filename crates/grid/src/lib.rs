@@ -25,9 +25,7 @@ pub mod stored;
 #[cfg(test)]
 mod tests;
 
-pub use digest::{
-    Change, Digest, RerunDigest, TargetDigest, TestClassification, TestDigest, Verdict,
-};
+pub use digest::{Change, Digest, RerunDigest, TargetDigest, TestClassification, TestDigest};
 pub use grid::Grid;
 pub use load::{LoadedResults, load};
 pub use multibeam_reader::trend::TrendThresholds;

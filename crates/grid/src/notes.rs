@@ -229,6 +229,15 @@ impl Note {
     }
 }
 
+/// The line that lists a test of a target as a known failure.
+pub(crate) fn known_line(target: &str, test: &str) -> String {
+    let is_label = |word: &&str| word.split_once('=').is_some_and(|(key, _)| is_label_key(key));
+    // A line has no quotes, so it cannot name a target with a space, and a name's leading `key=value` would be a label.
+    let target = (!target.contains(char::is_whitespace)).then(|| format!("target={target}"));
+    let name = test.split_whitespace().skip_while(is_label);
+    Vec::from_iter(["known"].into_iter().chain(target.as_deref()).chain(name)).join(" ")
+}
+
 /// The first word, and the rest.
 fn split_first_word(text: &str) -> (&str, &str) {
     let (word, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));

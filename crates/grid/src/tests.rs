@@ -2,16 +2,17 @@
 
 mod gate;
 mod page;
-mod strict;
+mod stopped;
 
 use crate::gate_report::GateReport;
+use multibeam_model::judgement::Evidence;
 use multibeam_reader::{Outcome, Run, TargetRun, Test, TestRole};
 use std::collections::BTreeMap;
 
 use multibeam_model::SpecState;
 
 use crate::TrendThresholds;
-use crate::digest::{Digest, TestClassification, Verdict};
+use crate::digest::{Digest, TestClassification};
 use crate::grid::Grid;
 use crate::notes::KnownFailureNotes;
 use crate::query::GridQuery;
@@ -94,7 +95,7 @@ fn with_queried_grid(
     let now = results.columns().map(|column| column.started).max().unwrap_or_default();
     let notes = KnownFailureNotes::read(notes, now).unwrap();
     let grid = Grid::new(results, query, &notes, TrendThresholds::default(), now);
-    check(&grid, &Digest::from_grid(&grid));
+    check(&grid, &GateReport::new(&grid, results, query, &notes).digest);
 }
 
 fn with_grid(results: &Results, check: impl FnOnce(&Grid<'_>, &Digest)) {
@@ -171,9 +172,13 @@ fn every_test_has_a_state() {
 #[test]
 fn a_new_test_that_always_failed_is_new() {
     let results = results_of(&[("old", "PPPP"), ("new", "-FFF")]);
-    with_grid(&results, |_, digest| assert_eq!(digest.verdict, Verdict::Failed));
+    with_grid(&results, |_, digest| {
+        assert_eq!(digest.targets[0].tests[0].kind, TestClassification::Failing)
+    });
     let results = results_of(&[("old", "PPPP"), ("always", "FFFF")]);
-    with_grid(&results, |_, digest| assert_eq!(digest.verdict, Verdict::Passed));
+    with_grid(&results, |_, digest| {
+        assert_eq!(digest.targets[0].tests[0].kind, TestClassification::Old)
+    });
 }
 
 #[test]
@@ -208,7 +213,7 @@ fn a_broken_run_says_nothing_about_its_tests() {
     with_grid(&results_of(&borrowed(&tests)), |grid, digest| {
         let series = &grid.series[0];
         assert_eq!(series.runs[1].state, RunState::Broken("9 of 10 tests failed".to_owned()));
-        assert_eq!((series.status, digest.verdict), (Status::Passing, Verdict::Passed));
+        assert_eq!((series.status, digest.verdict.worst()), (Status::Passing, Evidence::Good));
         assert!(
             states(series)
                 .iter()
@@ -220,19 +225,18 @@ fn a_broken_run_says_nothing_about_its_tests() {
         assert_eq!(grid.series[0].runs[1].failed, 9)
     });
     tests.iter_mut().for_each(|(_, letters)| letters.truncate(5));
-    with_grid(&results_of(&borrowed(&tests)), |grid, digest| {
-        assert_eq!((grid.series[0].status, digest.verdict), (Status::Broken, Verdict::Unknown));
-        let expected = "(t: 9 of 10 tests failed)";
-        assert!(
-            words::verdict(digest).text().contains(expected),
-            "{}",
-            words::verdict(digest).text()
+    with_gate_report(&results_of(&borrowed(&tests)), "", |grid, report| {
+        assert_eq!(
+            (grid.series[0].status, report.digest.verdict.worst()),
+            (Status::Broken, Evidence::Gap)
         );
+        let sentence = report.verdict_sentence();
+        assert!(sentence.contains("9 of 10 tests failed"), "{sentence}");
     });
 }
 
 #[test]
-fn a_stale_target_does_not_affect_the_verdict() {
+fn the_results_of_a_stale_target_prove_nothing() {
     let mut results = results_of(&[("x", "PPPPPPPPPPPP")]);
     add_target(&mut results, "old", &[("x", "PFFF")]);
     let notes = KnownFailureNotes::default();
@@ -241,12 +245,12 @@ fn a_stale_target_does_not_affect_the_verdict() {
         let grid = Grid::new(&results, &query, &notes, TrendThresholds::default(), days * DAY);
         (
             grid.series.iter().map(|series| series.status).collect::<Vec<_>>(),
-            Digest::from_grid(&grid).verdict,
+            GateReport::new(&grid, &results, &query, &notes).digest.verdict.worst(),
         )
     };
-    assert_eq!(on_day(12), (vec![Status::Failing, Status::Passing], Verdict::Failed));
-    assert_eq!(on_day(13), (vec![Status::Stale, Status::Passing], Verdict::Passed));
-    assert_eq!(on_day(21), (vec![Status::Stale, Status::Stale], Verdict::Unknown));
+    assert_eq!(on_day(12), (vec![Status::Failing, Status::Passing], Evidence::Failure));
+    assert_eq!(on_day(13), (vec![Status::Stale, Status::Passing], Evidence::Gap));
+    assert_eq!(on_day(21), (vec![Status::Stale, Status::Stale], Evidence::Gap));
 }
 
 #[test]
@@ -254,7 +258,10 @@ fn notes_decide_what_is_known_and_what_counts() {
     let results = results_of(&[("x", "PPFFF"), ("y", "FPFPP")]);
     let notes = "# it is slow\nknown target=t x";
     with_queried_grid(&results, &GridQuery::default(), notes, |grid, digest| {
-        assert_eq!((grid.series[0].status, digest.verdict), (Status::Flaky, Verdict::Passed));
+        assert_eq!(
+            (grid.series[0].status, digest.verdict.worst()),
+            (Status::Flaky, Evidence::Good)
+        );
         let test = digest.tests(TestClassification::Known).next().unwrap().1;
         assert_eq!(words::describe_test(test), "known: it is slow");
         assert_eq!(grid.series[0].last_good, Some(0), "known failures do not spoil a run");
@@ -266,7 +273,7 @@ fn notes_decide_what_is_known_and_what_counts() {
         |grid, digest| {
             let expected = [("x", State::New { failures: 1 }, 1, 1), ("y", State::Passing, 0, 2)];
             assert_eq!(states(&grid.series[0]), expected);
-            assert_eq!(digest.verdict, Verdict::Passed);
+            assert_eq!(digest.verdict.worst(), Evidence::Good);
         },
     );
 }

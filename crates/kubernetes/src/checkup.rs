@@ -34,6 +34,8 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 pub struct FinishedCheckup {
     /// The results of the checks.
     pub checkup: Checkup,
+    /// Whether a check that the cluster allows has no answer.
+    pub is_undecided: bool,
     scratch: ScratchNamespace,
     poll_interval: Duration,
 }
@@ -100,6 +102,8 @@ pub async fn run_active_checks(
         ChecksOutcome::Finished(result) => result.err(),
         ChecksOutcome::TimedOut | ChecksOutcome::Stopped => None,
     };
+    let is_undecided = outcomes().is_undecided()
+        || error.as_ref().is_some_and(|error| !error.is_denied_by_policy());
     let mut checkup = Checkup { at: unix_millis(), ..outcomes().to_checkup() };
     checkup
         .unchecked
@@ -114,7 +118,7 @@ pub async fn run_active_checks(
         .await
     };
     let _ = timeout(REMOVAL_TIMEOUT, delete_all).await;
-    FinishedCheckup { checkup, scratch, poll_interval: settings.poll }
+    FinishedCheckup { checkup, is_undecided, scratch, poll_interval: settings.poll }
 }
 
 impl FinishedCheckup {

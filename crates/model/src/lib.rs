@@ -13,6 +13,7 @@ pub mod idle_waits;
 pub mod ids;
 pub mod incident;
 pub mod inventory;
+pub mod judgement;
 pub mod link;
 pub mod load;
 pub mod measurement;

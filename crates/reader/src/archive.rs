@@ -1,5 +1,6 @@
 //! Streams the files in archives of test results: zip, and plain or compressed tar.
 
+use crate::formats::is_reserved_result_name;
 use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::os::unix::fs::FileExt as _;
@@ -36,9 +37,34 @@ pub fn visit_archive_files(
     display_path: &str,
     visit_file: &mut dyn FnMut(&str, &mut dyn Read),
 ) -> Result<bool, InputError> {
+    visit(file, display_path, |_| false, visit_file)
+}
+
+/// The same for an archive of unknown content, in which only a link that is named like results is an error.
+pub(crate) fn visit_any_archive(
+    file: File,
+    display_path: &str,
+    visit_file: &mut dyn FnMut(&str, &mut dyn Read),
+) -> Result<bool, InputError> {
+    let is_unrelated =
+        |path: &str| !is_reserved_result_name(path.rsplit('/').next().unwrap_or(path));
+    visit(file, display_path, is_unrelated, visit_file)
+}
+
+fn visit(
+    file: File,
+    display_path: &str,
+    may_skip_link: fn(&str) -> bool,
+    visit_file: &mut dyn FnMut(&str, &mut dyn Read),
+) -> Result<bool, InputError> {
     let mut magic = [0; 4];
     if file.read_exact_at(&mut magic, 0).is_err() || !ZIP_SIGNATURES.contains(&&magic) {
-        return input::visit_archive_files(BufReader::new(file), display_path, visit_file);
+        return input::visit_archive_files(
+            BufReader::new(file),
+            display_path,
+            may_skip_link,
+            visit_file,
+        );
     }
     let path = || display_path.to_owned();
     let corrupt_error = |source| InputError::Archive { path: path(), source };

@@ -25,6 +25,7 @@ const MAX_PROOF_LINES: usize = 3;
 /// Adds the nodes and the proof of another failure with this cause.
 pub(crate) fn merge(cause: &mut Cause, other: &Cause) {
     cause.nodes.extend(other.nodes.iter().cloned());
+    cause.is_probed |= other.is_probed;
     cause.nodes.sort();
     cause.nodes.dedup();
     for line in &other.proof {
@@ -44,7 +45,7 @@ pub(crate) fn diagnose(target: &mut TargetRun) {
     for test in &mut target.tests {
         for attempt in &mut test.attempts {
             let observed = target.evidence.observations(&test.name, attempt);
-            let Some(ProvenCause { key, title, advice, proof, nodes }) =
+            let Some(ProvenCause { key, title, advice, proof, nodes, is_probed }) =
                 explain(&test.name, attempt, observed, is_kubernetes)
             else {
                 continue;
@@ -53,7 +54,7 @@ pub(crate) fn diagnose(target: &mut TargetRun) {
                 .entry(key)
                 .or_insert((Cause { title, advice, ..Cause::default() }, Vec::new()));
             let proof = Vec::from_iter((!proof.is_empty()).then_some(proof));
-            merge(cause, &Cause { proof, nodes, ..Cause::default() });
+            merge(cause, &Cause { proof, nodes, is_probed, ..Cause::default() });
             attempts.push(attempt);
         }
     }

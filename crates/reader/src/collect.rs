@@ -2,9 +2,11 @@
 //! under test).
 
 use crate::cause;
+mod enclosed;
+
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::MinorRelease;
@@ -18,9 +20,10 @@ use crate::archive::visit_archive_files;
 use crate::cases::{FileResults, merge_tests};
 use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::{FileError, ReadError, Warning};
+use crate::exported::{self, ExportRecord};
 use crate::files::{file_name_lossy, is_ignored_entry};
 use crate::formats::{self, Format, ginkgo, go, junit, prow};
-use crate::layout::is_generic_dir;
+use crate::layout::{is_archive_name, is_generic_dir};
 use crate::model::{Run, TargetRun};
 use crate::roster::SpecRoster;
 use crate::test::Test;
@@ -39,6 +42,10 @@ pub(crate) struct ResultCollector<'a, 'o> {
     case_count_and_bytes: (usize, usize),
     /// The total size of the spec lists ([`SpecRoster`]s) so far, for the limits.
     roster_bytes: usize,
+    /// The files outside of archives.
+    unpacked: Vec<PathBuf>,
+    /// How many archives were found in others, for the limits.
+    nested_archives: usize,
     warnings: Vec<Warning>,
 }
 
@@ -59,6 +66,7 @@ struct DirectoryResults {
     reported_status: ReportedRunStatus,
     log: Option<Log>,
     prow_build: Option<prow::BuildFiles>,
+    exports: Vec<ExportRecord>,
     errors: Vec<ReadError>,
 }
 
@@ -72,6 +80,8 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
             directories,
             case_count_and_bytes: (0, 0),
             roster_bytes: 0,
+            unpacked: Vec::new(),
+            nested_archives: 0,
             warnings,
         }
     }
@@ -82,13 +92,35 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         self
     }
 
-    /// Reads files below the root.
+    /// Reads files and archives below the root.
     pub(crate) fn read_files(&mut self, files: &[PathBuf]) {
-        for path in files {
+        let (archives, plain): (Vec<_>, Vec<_>) =
+            files.iter().partition(|path| is_archive_name(&file_name_lossy(path)));
+        // Archives come last, so that their copies of other files are recognised.
+        for path in plain.into_iter().chain(archives) {
             let relative_dir = path.parent().and_then(|parent| parent.strip_prefix(self.root).ok());
             let relative_dir = relative_dir.unwrap_or(Path::new("")).to_string_lossy();
+            let name = file_name_lossy(path);
+            if path.is_symlink() {
+                let is_read = |target: PathBuf| {
+                    files.iter().any(|file| {
+                        !file.is_symlink() && file.canonicalize().is_ok_and(|file| file == target)
+                    })
+                };
+                if !path.canonicalize().is_ok_and(is_read) {
+                    let error = io::Error::other("links are not followed");
+                    self.record_error(&relative_dir, ReadError::io(path)(error));
+                }
+                continue;
+            }
             match File::open(path) {
-                Ok(mut file) => self.read_file(&relative_dir, path, false, &mut file),
+                file if is_archive_name(&name) => {
+                    self.read_enclosed_archive(&relative_dir, path, file, 1)
+                }
+                Ok(mut file) => {
+                    self.unpacked.push(path.clone());
+                    self.read_file(&relative_dir, path, false, &mut file);
+                }
                 Err(error) => self.record_error(&relative_dir, ReadError::io(path)(error)),
             }
         }
@@ -104,8 +136,13 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         let is_archive =
             visit_archive_files(open()?, &root.display().to_string(), &mut |path, input| {
                 let (relative_dir, name) = path.rsplit_once('/').unwrap_or(("", path));
-                if formats::may_be_results(name) && !path.split('/').any(is_ignored_entry) {
+                if path.split('/').any(is_ignored_entry) {
+                    return;
+                }
+                if formats::may_be_results(name) {
                     self.read_file(relative_dir, &root.join(path), false, input);
+                } else if is_archive_name(name) {
+                    self.read_nested_archive(relative_dir, &root.join(path), input, 2);
                 }
             })?;
         if !is_archive {
@@ -151,8 +188,14 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
                 return Ok(());
             }
             Format::Unrelated => return Ok(()),
-            Format::UnsupportedJson(tool) => {
-                self.warnings.push(Warning::Json { path: path.to_owned(), tool });
+            Format::Export => {
+                let record = ExportRecord::read(input)?;
+                let top = relative_dir.strip_suffix(exported::SONOBUOY_DIR).unwrap_or(relative_dir);
+                self.directories
+                    .entry(top.trim_end_matches('/').to_owned())
+                    .or_default()
+                    .exports
+                    .push(record);
                 return Ok(());
             }
             Format::Unsupported(format_name) => {
@@ -168,6 +211,7 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         let result = match &format {
             Format::Junit => junit::read(input, path, &mut content),
             Format::Go => go::read(input, path, &mut content),
+            Format::Counts(tool) => formats::counts::read(tool, input, path, &mut content),
             Format::Ginkgo => ginkgo::read(input, &[], &mut content, &mut |spec, raw| {
                 self.observer.iter_mut().for_each(|observer| observer(relative_dir, spec, raw));
             }),
@@ -218,7 +262,7 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         let mut run = Run { id, name, warnings: self.warnings, ..Run::default() };
         let mut groups = group_by_target(self.directories, self.is_one_target);
         let is_target = |directory: &DirectoryResults| {
-            directory.has_results || directory.prow_build.is_some() || !directory.errors.is_empty()
+            directory.has_results || directory.is_one_target() || !directory.errors.is_empty()
         };
         let target_count = groups.values().filter(|(_, directory)| is_target(directory)).count();
         let has_unsupported_format =
@@ -272,13 +316,13 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
 }
 
 /// Groups directories into targets, and combines their results. Directories belong together if they are in the same
-/// Prow build, or if their paths are equal after dropping generic components such as `artifacts`. That common path is
+/// Prow build or export, or if their paths are equal after dropping generic components such as `artifacts`. That common path is
 /// the key.
 fn group_by_target(
     directories: BTreeMap<String, DirectoryResults>,
     is_one_target: bool,
 ) -> BTreeMap<String, (Vec<String>, DirectoryResults)> {
-    let builds = directories.iter().filter(|(_, directory)| directory.prow_build.is_some());
+    let builds = directories.iter().filter(|(_, directory)| directory.is_one_target());
     let builds = Vec::from_iter(builds.map(|(path, _)| path.clone()));
     let mut groups: BTreeMap<String, (Vec<String>, DirectoryResults)> = BTreeMap::new();
     for (path, mut directory) in directories {
@@ -302,6 +346,11 @@ fn group_by_target(
 }
 
 impl DirectoryResults {
+    /// Whether everything below the directory belongs to one target.
+    fn is_one_target(&self) -> bool {
+        self.prow_build.is_some() || !self.exports.is_empty()
+    }
+
     fn add(&mut self, other: Self) {
         for (existing, additional) in
             [(&mut self.ginkgo_tests, other.ginkgo_tests), (&mut self.tests, other.tests)]
@@ -321,6 +370,7 @@ impl DirectoryResults {
             std::mem::take(&mut self.reported_status).worst(other.reported_status);
         self.log = self.log.take().or(other.log);
         self.prow_build = self.prow_build.take().or(other.prow_build);
+        self.exports.extend(other.exports);
         self.errors.extend(other.errors);
     }
 
@@ -351,7 +401,14 @@ impl DirectoryResults {
         let [ginkgo_roster, other_roster] = self.rosters;
         target.roster = if self.ginkgo_tests.is_empty() { other_roster } else { ginkgo_roster };
         target.tests = merge_tests(self.ginkgo_tests, self.tests);
-        target.end = target.status_with(status);
         cause::diagnose(target);
+        let is_alone = self.exports.len() == 1;
+        for export in self.exports {
+            status = status.worst(export.add_findings(target));
+            if is_alone {
+                export.identify(target, run);
+            }
+        }
+        target.end = target.status_with(status);
     }
 }

@@ -134,9 +134,6 @@ pub enum Warning {
     /// A file has results in an unsupported format, such as NUnit's.
     #[error("{} is left out: expected JUnit's <testsuite>, found {found}", path.display())]
     Format { path: PathBuf, found: String },
-    /// A file is an unsupported JSON report.
-    #[error("{} is left out: expected JUnit, found the JSON of {tool}", path.display())]
-    Json { path: PathBuf, tool: &'static str },
     /// A symbolic link was skipped, although its name suggests a run or results.
     #[error("{} is left out: links are not followed", path.display())]
     Link { path: PathBuf },

@@ -1,6 +1,8 @@
 //! Reads files and lists directories of test results, within limits.
 
+use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -9,9 +11,10 @@ use multibeam_model::Timestamp;
 use multibeam_run_format::triage::ISOLATED_RETRY_DIRECTORY;
 
 use crate::error::{FileError, ReadError, Warning};
-use crate::formats::may_be_results;
+use crate::formats::{Format, detect_and_decode, is_reserved_result_name, may_be_results};
 use crate::layout::{
     ARCHIVE_EXTENSIONS, UNSUPPORTED_ARCHIVE_EXTENSIONS, is_generic_dir, is_run_name,
+    promises_results,
 };
 use crate::limits::{MAX_RUN_FILES, MAX_SEARCH_DEPTH};
 
@@ -61,8 +64,8 @@ pub(crate) struct Listing {
     pub(crate) has_entries: bool,
 }
 
-/// Lists a directory that is `depth` levels below the search root. Skips all symbolic links. At the depth limit, it
-/// also skips subdirectories.
+/// Lists a directory that is `depth` levels below the search root. Skips symbolic links, except those that look
+/// like results: reading them is an error. At the depth limit, it also skips subdirectories.
 pub(crate) fn list_directory(
     directory: &Path,
     depth: usize,
@@ -81,8 +84,15 @@ pub(crate) fn list_directory(
         let is_archive = ARCHIVE_EXTENSIONS.iter().any(|extension| name.ends_with(extension))
             || UNSUPPORTED_ARCHIVE_EXTENSIONS
                 .iter()
-                .any(|extension| name.strip_suffix(extension).is_some_and(is_run_name));
-        if kind.is_symlink() {
+                .filter_map(|extension| name.strip_suffix(extension))
+                .any(|stem| is_run_name(stem) || promises_results(stem));
+        if kind.is_symlink()
+            && (is_reserved_result_name(&name)
+                || is_archive && promises_results(&name)
+                || may_be_results(&name) && path.is_file() && is_results(&path))
+        {
+            listing.files.push(path);
+        } else if kind.is_symlink() {
             if name.ends_with(".xml") || is_archive || is_generic_dir(&name) || is_run_name(&name) {
                 warnings.push(Warning::Link { path });
             }
@@ -102,16 +112,34 @@ pub(crate) fn list_directory(
     Ok(listing)
 }
 
-/// The possible result files in a listed directory and its subdirectories, sorted by path.
+/// Whether a file has results. A file that cannot be opened counts too, so that its error is reported later.
+pub(crate) fn is_results(file: &Path) -> bool {
+    let name = file_name_lossy(file);
+    let format = || File::open(file).and_then(|input| detect_and_decode(&name, false, input));
+    is_reserved_result_name(&name) || !matches!(format(), Ok((Format::Unrelated, _)))
+}
+
+/// Adds the rest of a file to a digest.
+pub(crate) fn add_to_digest(digest: &mut Sha256, file: &File) -> io::Result<()> {
+    let mut content = BufReader::new(file);
+    while let bytes @ [_, ..] = content.fill_buf()? {
+        digest.update(bytes);
+        let length = bytes.len();
+        content.consume(length);
+    }
+    Ok(())
+}
+
+/// The possible result files and the archives in a listed directory and its subdirectories, sorted by path.
 pub(crate) fn result_files_under(
     top: Listing,
     warnings: &mut Vec<Warning>,
 ) -> Result<Vec<PathBuf>, ReadError> {
-    let mut files = top.files;
+    let mut files = [top.files, top.archives].concat();
     let mut pending = Vec::from_iter(top.directories.into_iter().map(|path| (path, 1)));
     while let Some((directory, depth)) = pending.pop() {
         let listing = list_directory(&directory, depth, warnings)?;
-        files.extend(listing.files);
+        files.extend(listing.files.into_iter().chain(listing.archives));
         pending.extend(listing.directories.into_iter().map(|path| (path, depth + 1)));
         if files.len() > MAX_RUN_FILES {
             let limit = FileError::Limit { most: MAX_RUN_FILES as u64, what: "files in a run" };

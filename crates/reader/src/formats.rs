@@ -1,9 +1,10 @@
 //! Detects the format of a test result file.
 //!
-//! Three formats are recognised, mainly by content: XML with a `<testsuite>`, a Ginkgo JSON report, and the events of
-//! `go test -json`. A file with other content is skipped, unless its name promises results, as `junit_01.xml` does:
+//! Formats are recognised mainly by content: XML with a `<testsuite>`, a Ginkgo JSON report, the events of
+//! `go test -json`, and the JSON reports of a few other tools. A file with other content is skipped, unless its name promises results, as `junit_01.xml` does:
 //! then it is an error. Files may be in UTF-8 or UTF-16.
 
+pub(crate) mod counts;
 pub(crate) mod ginkgo;
 pub(crate) mod go;
 pub(crate) mod junit;
@@ -37,9 +38,10 @@ pub(crate) enum Format {
     ProwFinished,
     /// Unsupported results: the name of their format, or their root element.
     Unsupported(String),
-    /// The JSON report of the named tool, such as Jest. It is not read; the same results are usually in a JUnit file
-    /// too.
-    UnsupportedJson(&'static str),
+    /// The JSON report of a tool such as Jest.
+    Counts(&'static counts::Tool),
+    /// The record in an export of Multibeam.
+    Export,
     Unrelated,
 }
 
@@ -105,6 +107,7 @@ fn detect_format(name: &str, expects_results: bool, head: &str) -> Format {
     match name {
         "started.json" => Format::ProwStarted,
         "finished.json" => Format::ProwFinished,
+        crate::exported::FILE_NAME => Format::Export,
         _ if name.ends_with(".trx") => Format::Unsupported("TRX".to_owned()),
         _ if name.ends_with(".tap") => Format::Unsupported("TAP".to_owned()),
         _ if is_gzipped_junit(name) => Format::Unsupported("gzip".to_owned()),
@@ -128,9 +131,9 @@ fn detect_format(name: &str, expects_results: bool, head: &str) -> Format {
         _ if head.lines().any(is_event) => Format::Go,
         E2E_LOG => Format::Log,
         _ if name.ends_with(".json")
-            && let Some(tool) = unsupported_json_tool(head) =>
+            && let Some(tool) = counts::detect(head) =>
         {
-            Format::UnsupportedJson(tool)
+            Format::Counts(tool)
         }
         _ if name.ends_with(".json") && expects_results
             || name == REPORT_JSON && matches!(head.trim_end(), "" | "[" | "[{") =>
@@ -139,20 +142,6 @@ fn detect_format(name: &str, expects_results: bool, head: &str) -> Format {
         }
         _ => Format::Unrelated,
     }
-}
-
-/// Identifies the tool that wrote an unsupported JSON report, from its start.
-fn unsupported_json_tool(head: &str) -> Option<&'static str> {
-    const KEYS: [(&str, [&str; 3]); 5] = [
-        ("Jest or Vitest", ["numFailedTests", "numPassedTests", "numTotalTestSuites"]),
-        ("Mocha", ["stats", "passes", "failures"]),
-        ("Playwright", ["config", "forbidOnly", "rootDir"]),
-        ("pytest", ["exitcode", "summary", "collected"]),
-        ("a CTRF reporter", ["results", "tool", "pending"]),
-    ];
-    let has_key = |key: &&str| head.contains(&format!("\"{key}\":"));
-    let matched = KEYS.iter().find(|(_, keys)| head.starts_with('{') && keys.iter().all(has_key));
-    matched.map(|(tool, _)| *tool)
 }
 
 /// Whether XML with a non-JUnit root holds test results, rather than configuration that uses the same elements.

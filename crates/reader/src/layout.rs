@@ -108,6 +108,19 @@ pub(crate) fn is_run_name(name: &str) -> bool {
     is_numbered || is_commit(name) || time::parse_from_name(name).is_some()
 }
 
+/// Whether the name of an archive says that it has test results, so that it is an error if they cannot be read.
+pub(crate) fn promises_results(name: &str) -> bool {
+    ["sonobuoy", "junit", "result"].iter().any(|word| name.to_lowercase().contains(word))
+}
+
+/// Whether a file is named like an archive, of any format.
+pub(crate) fn is_archive_name(name: &str) -> bool {
+    ARCHIVE_EXTENSIONS
+        .iter()
+        .chain(&UNSUPPORTED_ARCHIVE_EXTENSIONS)
+        .any(|extension| name.ends_with(extension))
+}
+
 /// Whether `name` is a full or abbreviated commit hash.
 pub(crate) fn is_commit(name: &str) -> bool {
     name.len() >= 7

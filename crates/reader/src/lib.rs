@@ -33,7 +33,7 @@
 //! Nothing is omitted silently. Unrecognised content is listed in [`Run::warnings`]. A file that cannot be read is in
 //! [`Run::errors`], and its target is [incomplete](TargetRunStatus::Incomplete).
 //!
-//! Files are read once, as streams, within the [`limits`]. The crate prints nothing, writes only when asked to unpack,
+//! Files are read once, as streams, within the [`limits`]. The crate prints nothing, writes only temporary files,
 //! follows no link below the given path, and reads no clock. `multibeam verify` does not use this crate, because
 //! verification must parse JUnit files as strictly as the CNCF's conformance bot does.
 
@@ -47,6 +47,7 @@ mod context;
 mod end;
 mod error;
 pub mod evidence;
+pub mod exported;
 mod files;
 pub mod formats;
 pub mod groups;

@@ -4,6 +4,12 @@
 /// Bytes of a `run.json` or `timeline.json`.
 pub const MAX_SUMMARY_BYTES: u64 = 64 << 20;
 
+/// Bytes of a JSON report of Jest or another tool, of which only the counts are read.
+pub(crate) const MAX_COUNTED_REPORT_BYTES: u64 = 256 << 20;
+
+/// Archives in the archives among the files of one run.
+pub(crate) const MAX_INNER_ARCHIVES: usize = 200;
+
 /// Bytes of a `started.json` or `finished.json`.
 pub const MAX_BUILD_FILE_BYTES: u64 = 4 << 20;
 

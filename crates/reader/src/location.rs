@@ -6,7 +6,7 @@ use crate::formats::ginkgo;
 use crate::unpack::UnpackedRuns;
 use multibeam_ginkgo::render::MemorySource;
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader};
+
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::input::InputError;
@@ -128,6 +128,12 @@ fn sanitize_times(mut run: Run, path: &Path, now: Timestamp) -> Run {
 }
 
 impl RunLocation {
+    /// The location of the Multibeam run in this directory.
+    pub fn of_own_run(path: PathBuf) -> Self {
+        let (run, target, files) = Default::default();
+        Self { path, kind: RunLocationKind::Own, run, target, files }
+    }
+
     /// Reads the run. Times far after `now` are ignored.
     ///
     /// # Errors
@@ -159,7 +165,7 @@ impl RunLocation {
         );
         let file_stem = name_without_extension(&self.path);
         let is_run = layout::is_run_name(&file_stem)
-            || file_stem.contains("sonobuoy")
+            || layout::promises_results(&file_stem)
             || crate::files::is_empty_file(&self.path);
         let mut targets = match self.kind {
             RunLocationKind::Own => own::guess_targets(&self.path),
@@ -190,23 +196,20 @@ impl RunLocation {
         modification_time(log.unwrap_or(&self.path)).map(|time| Timestamp(time.0.min(now.0)))
     }
 
-    /// The SHA-256, in hex, of the contents of the result files except `e2e.log`. Copies of a run have the same digest.
+    /// The SHA-256, in hex, of the contents of the result files except `e2e.log` and the archives among them.
+    /// Copies of a run have the same digest.
     ///
     /// # Errors
     /// When a file cannot be read.
     pub fn digest(&self) -> Result<String, ReadError> {
         let mut digest = Sha256::new();
-        for path in self.files.iter().filter(|file| !file.ends_with(E2E_LOG)) {
-            let mut add = || -> io::Result<()> {
-                let mut content = BufReader::new(File::open(path)?);
-                while let bytes @ [_, ..] = content.fill_buf()? {
-                    digest.update(bytes);
-                    let read = bytes.len();
-                    content.consume(read);
-                }
-                Ok(())
-            };
-            add().map_err(ReadError::io(path))?;
+        let is_enclosed =
+            |file: &PathBuf| *file != self.path && layout::is_archive_name(&file.to_string_lossy());
+        for path in self.files.iter().filter(|file| !file.ends_with(E2E_LOG) && !is_enclosed(file))
+        {
+            File::open(path)
+                .and_then(|file| crate::files::add_to_digest(&mut digest, &file))
+                .map_err(ReadError::io(path))?;
         }
         Ok(hex::encode(digest.finalize()))
     }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// The metadata that a run recorded about one of its targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct TargetRunMetadata {
     /// When the run started. For results that were merged from several CI jobs, when the merge started.
     pub created: Timestamp,
@@ -27,4 +28,6 @@ pub struct TargetRunMetadata {
     pub job_failure_reason: Option<String>,
     /// The tests that failed in a way that no known failure excuses, such as a crash.
     pub inexcusable_tests: BTreeSet<String>,
+    /// Whether failed specs hide the exit status of the suite's `TestMain`, and the run has not checked it.
+    pub hides_test_main: bool,
 }

@@ -72,6 +72,10 @@ pub struct TargetRun {
     /// Whether specs that never ran may look unselected. This happens in the JUnit file of a suite that `--fail-fast`
     /// stopped.
     pub may_hide_specs: bool,
+    /// Whether its suite is known to have a `TestMain` that may fail after the specs.
+    pub may_fail_in_test_main: bool,
+    /// Whether suite processes were stopped or lost on the way.
+    pub has_lost_processes: bool,
     /// The specs of its suites that were not selected.
     pub roster: SpecRoster,
     /// The metadata that the run recorded for `multibeam grid --gate`, which decides from the test history whether a CI

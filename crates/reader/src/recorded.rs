@@ -89,6 +89,14 @@ pub fn apply_metadata(
     triage: Triage,
 ) {
     add_expected_targets(run, expected);
+    for (target, json) in run.targets.iter_mut().zip(&summary.targets) {
+        let is_checked = expected.known_failures_text.is_some()
+            && !triage.test_main_unchecked.contains(&json.name);
+        if let Some(metadata) = &mut target.recorded {
+            metadata.hides_test_main =
+                json.may_fail_in_test_main() && !json.failures.is_empty() && !is_checked;
+        }
+    }
     let is_unfinished = |target: &TargetRun| {
         matches!(target.end, TargetRunStatus::Running | TargetRunStatus::Incomplete(_))
     };
@@ -113,6 +121,7 @@ pub fn apply_metadata(
                 | ProblemKind::JobError
                 | ProblemKind::MaskedByKnownFailure
                 | ProblemKind::MaskedByStop
+                | ProblemKind::TestMainUnchecked
                 | ProblemKind::Inseparable => {
                     target.end = incomplete(text);
                 }
@@ -189,6 +198,7 @@ fn add_expected_targets(run: &mut Run, expected: &ExpectedResults) {
             jobs: jobs.chain(this_job).cloned().collect(),
             all_jobs: all_jobs.clone(),
             job_failure_reason: None,
+            hides_test_main: false,
             inexcusable_tests: inexcusable_tests(target).cloned().collect(),
         });
     }

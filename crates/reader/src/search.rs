@@ -1,5 +1,7 @@
 //! Finds the test runs in a tree of directories.
 
+use crate::files::is_results;
+use crate::layout::promises_results;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;
@@ -7,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_run_format::layout::REPORT_JSON;
 
-use crate::archive::visit_archive_files;
+use crate::archive::visit_any_archive;
 use crate::error::{ReadError, Warning};
 use crate::files::{self, Listing, file_name_lossy};
 use crate::formats::{self, Format, is_kubernetes_result_name};
@@ -55,6 +57,7 @@ fn search(root: &Path, include_unfinished: bool) -> Result<DiscoveredRuns, ReadE
         include_unfinished,
         locations: BTreeMap::new(),
         dirs_without_results: Vec::new(),
+        other_archives: Vec::new(),
         warnings: Vec::new(),
     };
     if canonical.is_dir() {
@@ -74,13 +77,15 @@ struct Search<'a> {
     locations: BTreeMap<InferredNames, (RunLocationKind, Vec<PathBuf>)>,
     /// Directories that are named like runs, and have files, but no results.
     dirs_without_results: Vec<PathBuf>,
+    /// Archives that are no runs. They are read with the results around them.
+    other_archives: Vec<PathBuf>,
     warnings: Vec<Warning>,
 }
 
 impl Search<'_> {
     /// Records the runs in a directory and its subdirectories, and returns whether any results were found. Without a
     /// marker file, names decide whether each result file or archive is a run of its own, or part of the directory's
-    /// run. `in_run` says that a parent directory is a run; archives are then taken for logs, and ignored.
+    /// run. `in_run` says that a parent directory is a run; archives are then part of it.
     fn search_directory(
         &mut self,
         path: &Path,
@@ -98,7 +103,7 @@ impl Search<'_> {
             return Ok(true);
         }
         let Listing { mut files, archives, directories, has_entries } = listing;
-        files.retain(|file| self.is_results(file));
+        files.retain(|file| file.is_symlink() || is_results(file));
         let has_run_name = is_run_name(&file_name_lossy(path));
         let is_numbered =
             |stem: &str| !has_run_name && stem.bytes().all(|byte| byte.is_ascii_digit());
@@ -126,28 +131,42 @@ impl Search<'_> {
         };
         let (mut runs, mut files): (Vec<_>, Vec<_>) = files.into_iter().partition(is_separate_run);
         let in_run = in_run
-            || files
-                .iter()
-                .any(|file| has_run_name || is_kubernetes_result_name(&file_name_lossy(file)));
+            || files.iter().any(|file| {
+                !is_outside_any_run_dir || is_kubernetes_result_name(&file_name_lossy(file))
+            });
+        let (mut has_runs, mut has_results) = (false, false);
+        for subdirectory in &directories {
+            let child_has_results = self.search_directory(subdirectory, depth + 1, in_run)?;
+            has_results |= child_has_results;
+            has_runs |= child_has_results && is_run_name(&file_name_lossy(subdirectory));
+        }
         let is_run_archive = |archive: &PathBuf| {
             let stem = name_without_extension(archive);
             let has_run_name = is_run_name(&stem) || stem.contains("sonobuoy");
+            // Beside the directories of a run's targets, an archive may only have logs.
+            if !is_outside_any_run_dir
+                && has_results
+                && !has_runs
+                && !promises_results(&stem)
+                && !has_tests(archive)
+            {
+                return false;
+            }
             if !file_name_lossy(archive).ends_with(".zip") {
                 return has_run_name || is_outside_any_run_dir || files.is_empty();
             }
             // Most zip files are screenshots or traces, or have already been unpacked next to themselves.
             !directories.contains(&path.join(&stem))
                 && (has_run_name && is_outside_any_run_dir
-                    || (has_run_name || files.is_empty()) && has_tests(archive))
+                    || (has_run_name || files.is_empty())
+                        && (promises_results(&stem) || has_tests(archive)))
         };
-        runs.extend(archives.into_iter().filter(|archive| !in_run && is_run_archive(archive)));
-        let (mut has_runs, mut has_results) = (!runs.is_empty(), false);
+        let (run_archives, others): (Vec<_>, Vec<_>) =
+            archives.into_iter().partition(|archive| !in_run && is_run_archive(archive));
+        runs.extend(run_archives);
+        self.other_archives.extend(others);
+        has_runs |= !runs.is_empty();
         runs.into_iter().for_each(|file| self.add_single_file_run(file));
-        for subdirectory in &directories {
-            let child_has_results = self.search_directory(subdirectory, depth + 1, in_run)?;
-            has_results |= child_has_results;
-            has_runs |= child_has_results && is_run_name(&file_name_lossy(subdirectory));
-        }
         if has_runs && !in_run {
             self.warnings.extend(files.drain(..).map(|path| Warning::Stray { path }));
         }
@@ -159,22 +178,6 @@ impl Search<'_> {
             self.dirs_without_results.push(path.to_owned());
         }
         Ok(has_results)
-    }
-
-    /// Whether a file has results. A file that cannot be opened counts too, so that its error is reported later.
-    fn is_results(&mut self, file: &Path) -> bool {
-        let name = file_name_lossy(file);
-        if formats::is_reserved_result_name(&name) {
-            return true;
-        }
-        match File::open(file).and_then(|input| formats::detect_and_decode(&name, false, input)) {
-            Ok((Format::Unrelated, _)) => false,
-            Ok((Format::UnsupportedJson(tool), _)) => {
-                self.warnings.push(Warning::Json { path: file.to_owned(), tool });
-                false
-            }
-            _ => true,
-        }
     }
 
     fn add_single_file_run(&mut self, file: PathBuf) {
@@ -207,6 +210,16 @@ impl Search<'_> {
                     .insert(infer_names(&path, self.root), (RunLocationKind::Files, Vec::new()));
             }
             self.warnings.push(Warning::Empty { path });
+        }
+        let directories =
+            self.locations.iter_mut().filter(|(_, (kind, _))| *kind == RunLocationKind::Files);
+        let mut directories =
+            BTreeMap::from_iter(directories.map(|(names, (_, files))| (&*names.path, files)));
+        for archive in self.other_archives {
+            let nearest = archive.ancestors().find(|path| directories.contains_key(path));
+            if let Some(files) = nearest.and_then(|path| directories.get_mut(path)) {
+                files.push(archive);
+            }
         }
         let mut jobs: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for names in self.locations.keys() {
@@ -276,9 +289,12 @@ fn has_tests(archive: &Path) -> bool {
             || is_run_marker_file(path)
             || has_archive_extension(path) && !path.ends_with(".zip")
             || formats::may_be_results(&name)
-                && matches!(format(), Ok(Format::Junit | Format::Ginkgo | Format::Go));
+                && matches!(
+                    format(),
+                    Ok(Format::Junit | Format::Ginkgo | Format::Go | Format::Counts(_))
+                );
     };
     // A corrupt archive is judged by its readable part.
-    let _ = File::open(archive).map(|file| visit_archive_files(file, "", &mut inspect));
+    let _ = File::open(archive).map(|file| visit_any_archive(file, "", &mut inspect));
     has_results
 }

@@ -194,6 +194,12 @@ fn outages(history: &[CountedResult], thresholds: &TrendThresholds) -> Vec<Outag
     periods
 }
 
+/// Whether so many of a run's results are failures that they point to the cluster rather than the tests: more than half
+/// of at least ten.
+pub fn is_broken(failures: usize, results: usize) -> bool {
+    results >= 10 && failures > results / 2
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

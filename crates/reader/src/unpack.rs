@@ -1,5 +1,6 @@
 //! Unpacks CI artifact archives (zip, and plain or compressed tar), and finds the runs in them.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,7 +12,8 @@ use tempfile::TempDir;
 
 use crate::archive::visit_archive_files;
 use crate::error::{ReadError, Warning};
-use crate::layout::ARCHIVE_EXTENSIONS;
+use crate::formats::may_be_results;
+use crate::layout::{ARCHIVE_EXTENSIONS, is_run_name, name_without_extension};
 use crate::location::{RunLocation, RunLocationKind};
 use crate::own::is_run_marker_file;
 use crate::search::find_with_unfinished;
@@ -25,17 +27,31 @@ const MAX_UNPACKED_BYTES: u64 = 16 << 30;
 /// The total number of files that one [`Unpacker`] may write.
 const MAX_FILES: u64 = 1_000_000;
 
-/// Whether a file is an archive that may contain Multibeam runs. Such an archive must be unpacked before its runs can
-/// be read.
+/// Whether a file is an archive that may contain Multibeam runs, or a history of other tools' runs. Such an archive must
+/// be unpacked before its runs can be read.
 pub(crate) fn may_have_runs(archive: &Path) -> bool {
-    let (mut has_run, mut has_archive) = (false, false);
+    let (mut has_run, mut has_archive, mut run_names) = (false, false, BTreeSet::new());
     let mut inspect = |path: &str, _: &mut dyn Read| {
         has_run |= is_run_marker_file(path);
         has_archive |= has_archive_extension(path);
+        if run_names.len() < 2 && may_be_results(path) {
+            let names = path.split('/').map(|name| name_without_extension(Path::new(name)));
+            run_names.extend(
+                Some(Vec::from_iter(names.filter(|name| is_run_name(name))))
+                    .filter(|names| !names.is_empty()),
+            );
+        }
     };
     let read = File::open(archive).map(|file| visit_archive_files(file, "", &mut inspect));
-    // A nested archive may contain runs, but is worth unpacking only if the outer archive could be read without errors.
-    has_run || has_archive && matches!(read, Ok(Ok(true)))
+    let has_history = run_names.len() > 1 && !is_one_run(archive);
+    // Other content is worth unpacking only if the archive could be read without errors.
+    has_run || (has_archive || has_history) && matches!(read, Ok(Ok(true)))
+}
+
+/// Whether the name of an archive says that it is a single run.
+fn is_one_run(archive: &Path) -> bool {
+    let stem = name_without_extension(archive);
+    is_run_name(&stem) || stem.contains("sonobuoy")
 }
 
 /// Whether a file is named like an archive.
@@ -125,8 +141,8 @@ impl UnpackedRuns {
             .then_some(unpacked))
     }
 
-    /// Adds a location. If it is an archive with a Multibeam run, at any depth, this adds all runs in it instead. Returns
-    /// whether a Multibeam run was added.
+    /// Adds a location. If it is an archive with a Multibeam run, at any depth, or with several runs, this adds all runs
+    /// in it instead. Returns whether it did so, or the location is a Multibeam run.
     ///
     /// # Errors
     /// If such an archive cannot be unpacked.
@@ -167,7 +183,12 @@ impl UnpackedRuns {
         };
         self.warnings.extend(discovered.warnings);
         let mut places = discovered.places.iter();
-        places.try_fold(false, |any, place| Ok(self.add_at_depth(place, depth + 1)? || any))
+        let runs = BTreeSet::from_iter(
+            places.clone().map(|place| &place.run).filter(|run| is_run_name(run)),
+        );
+        places.try_fold(runs.len() > 1 && !is_one_run(archive), |any, place| {
+            Ok(self.add_at_depth(place, depth + 1)? || any)
+        })
     }
 }
 

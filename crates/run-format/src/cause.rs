@@ -19,6 +19,9 @@ pub struct Cause {
     pub nodes: Vec<String>,
     /// How to fix it.
     pub advice: String,
+    /// Whether the probe has proved the fault, independently of the specs that failed.
+    #[serde(default, rename = "probed")]
+    pub is_probed: bool,
 }
 
 /// A cause in `run.json`.

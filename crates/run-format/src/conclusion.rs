@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use multibeam_model::judgement::{Evidence, Judgement};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_text::count;
@@ -50,13 +51,31 @@ impl Conclusion {
                 run.targets.iter().flat_map(|target| target_problems(run, target, &triage));
             let all_problems: BTreeSet<Problem> =
                 from_summary.chain(triage.problems.iter().cloned()).collect();
-            triage.problems = all_problems.into_iter().collect();
+            let unchecked = run.targets.iter().filter(|target| target.may_fail_in_test_main());
+            let unchecked =
+                unchecked.map(|target| run.target_round(target).target).filter(|name| {
+                    triage.test_main_unchecked.contains(*name)
+                        && all_problems.iter().all(|problem| problem.target != *name)
+                });
+            let unchecked = BTreeSet::from_iter(unchecked.map(|name| Problem {
+                target: name.to_owned(),
+                ..Problem::new(ProblemKind::TestMainUnchecked)
+            }));
+            triage.problems = all_problems.union(&unchecked).cloned().collect();
         }
         let has_problem = |kind| triage.problems.iter().any(|problem| problem.kind == kind);
         let has_known_failures =
             triage.known_failures.as_ref().is_some_and(|comparison| !comparison.matched.is_empty());
-        let has_failed = verdict == Verdict::Failed && !has_known_failures
-            || triage.problems.iter().any(|problem| problem.kind != ProblemKind::FromOriginalRun);
+        let specs = if verdict == Verdict::Failed && !has_known_failures {
+            Evidence::Failure
+        } else {
+            Evidence::Good
+        };
+        let problems = triage.problems.iter().map(|problem| match problem.kind {
+            ProblemKind::FromOriginalRun | ProblemKind::TestMainUnchecked => Evidence::Gap,
+            _ => Evidence::Failure,
+        });
+        let judgement = Judgement::from_iter(problems.chain([specs]));
         let exit_status = match verdict {
             Verdict::Incomplete | Verdict::Environment => verdict.exit_status(),
             _ if has_problem(ProblemKind::JobError) => Verdict::Environment.exit_status(),
@@ -66,9 +85,7 @@ impl Conclusion {
                 INVALID_INPUT_EXIT_STATUS
             }
             _ if has_problem(ProblemKind::TriageUnfinished) => Verdict::Incomplete.exit_status(),
-            _ if has_failed => Verdict::Failed.exit_status(),
-            _ if has_problem(ProblemKind::FromOriginalRun) => Verdict::Incomplete.exit_status(),
-            _ => Verdict::Passed.exit_status(),
+            _ => judgement.exit_status(),
         };
         let targets: BTreeSet<&str> =
             run.targets.iter().map(|target| run.target_round(target).target).collect();

@@ -78,6 +78,25 @@ impl ExpectedResults {
         (shard, self.targets.keys().filter(is_chosen).collect())
     }
 
+    /// Completes the record of a merge from those of its jobs. It takes the run file and the known failures that all
+    /// jobs share, so that the gate judges the merge as it would judge the jobs. With `expects_all_targets`, every target
+    /// of a job's run file needs results.
+    pub fn adopt(&mut self, jobs: &[&Self], expects_all_targets: bool) {
+        let files = || jobs.iter().filter_map(|job| job.run_file.as_ref());
+        for name in files().flat_map(|file| &file.targets).filter(|_| expects_all_targets) {
+            self.targets.entry(name.clone()).or_default();
+        }
+        let Some((first, others)) = jobs.split_first() else { return };
+        if self.run_file.is_none() && others.iter().all(|job| job.run_file == first.run_file) {
+            self.run_file.clone_from(&first.run_file);
+        }
+        if self.known_failures_text.is_none()
+            && others.iter().all(|job| job.known_failures_text == first.known_failures_text)
+        {
+            self.known_failures_text.clone_from(&first.known_failures_text);
+        }
+    }
+
     /// A placeholder for a missing `run.json`: all targets are incomplete with this cause, and have no directory.
     pub fn placeholder_summary(&self, run: String, cause: &str) -> RunJson {
         let verdict = Some(Verdict::Incomplete);

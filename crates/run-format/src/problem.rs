@@ -46,6 +46,8 @@ pub enum ProblemKind {
     /// The check for masked failures is impossible: a passing spec has the same text and labels as a known failure, so
     /// no filter can rerun it alone.
     Inseparable,
+    /// The check for masked failures could not run: in pods, on services, or in a merge.
+    TestMainUnchecked,
     /// The suite as a whole failed, for a reason other than a failed spec.
     Suite,
     /// A plugin did not pass.
@@ -117,11 +119,15 @@ impl fmt::Display for Problem {
             }
             ProblemKind::MaskedByStop => write!(
                 f,
-                "the suite fails when the specs of its stopped processes run again: {subject}"
+                "the suite fails when the specs of its stopped or lost processes run again: {subject}"
             ),
             ProblemKind::Inseparable => write!(
                 f,
                 "cannot tell whether a known failure hides one of TestMain, because a spec that passed has the same text and labels: {subject} (hint: give one of them another text or label)"
+            ),
+            ProblemKind::TestMainUnchecked => write!(
+                f,
+                "a known failure, a stop, or a lost process hides the exit status of TestMain (hint: only a local run can check it, and only with the known failures)"
             ),
             ProblemKind::Suite => write!(f, "the suite failed: {subject}"),
             ProblemKind::Plugin => write!(f, "plugin {subject} did not pass"),

@@ -157,6 +157,9 @@ pub struct SuiteJson {
     /// Names of the environment variables that the run file adds. Values are omitted because they may be secrets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub environment: Vec<String>,
+    /// Whether Go's `TestMain` may fail the suite after its specs. Runs from before 0.9 do not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub may_fail_in_test_main: Option<bool>,
 }
 
 /// Spec counts.
@@ -399,6 +402,11 @@ impl LostAttemptJson {
 }
 
 impl TargetJson {
+    /// Whether its suite is known to have a `TestMain` that may fail.
+    pub fn may_fail_in_test_main(&self) -> bool {
+        self.suite.as_ref().is_some_and(|suite| suite.may_fail_in_test_main == Some(true))
+    }
+
     /// The specs that have ended as lost, each with its last attempt. The other steps of their containers have their
     /// own endings.
     pub fn lost_specs(&self) -> impl Iterator<Item = (&str, &LostAttemptJson)> {

@@ -37,7 +37,7 @@ pub use multibeam_document::human::{ByteSize, HumanDuration, ParseDurationError,
 pub use multibeam_document::{Code, Diagnostic, Diagnostics, Severity, SourcePosition, Styles};
 pub use name::is_label_key;
 pub use name::is_run_or_cluster_name;
-pub use name::{MAX_RUN_OR_CLUSTER_NAME, is_target_name};
+pub use name::{MAX_RUN_OR_CLUSTER_NAME, is_target_name, target_dir_name};
 pub use schema::{schema, schema_text};
 pub use settings::cluster::{AUTO_PROCESSES, Cluster, DEFAULT_PROCESSES, MAX_PROCESSES};
 pub use settings::concurrency::{Concurrency, ConcurrencyRule};

@@ -43,6 +43,11 @@ pub(crate) enum NameError {
     Reserved(String),
 }
 
+/// The name of a target's directory; `None` if the target's name is invalid.
+pub fn target_dir_name(name: &str) -> Option<String> {
+    target_dir(name).ok()
+}
+
 /// Checks the name of a target, and returns the name of its directory.
 ///
 /// # Errors

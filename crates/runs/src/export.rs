@@ -7,19 +7,56 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use multibeam_reader::RunResults;
+use multibeam_model::outcome::Verdict;
+use multibeam_reader::exported::{self, ExportRecord};
 use multibeam_reader::limits::MAX_BUILD_FILE_BYTES;
+use multibeam_reader::recorded::read_with_metadata;
+use multibeam_reader::{RunLocation, RunResults};
 use multibeam_run_format::build::ProwBuild;
 use multibeam_run_format::export::{ExportMetadata, testgrid};
 use multibeam_run_format::layout::{E2E_LOG, JUNIT};
 use multibeam_run_format::{ExportError, TargetJson};
+use multibeam_runfile::target_dir_name;
+use multibeam_support::clock::now;
 use multibeam_support::error::Error;
 use multibeam_support::files::{
-    read_limited, resolve_regular_file, write_creating_dirs, write_error, write_new,
+    read_limited, resolve_regular_file, write_creating_dirs, write_error, write_json, write_new,
 };
 use multibeam_support::notice::Notices;
 
 pub use sonobuoy::sonobuoy_archive;
+
+/// A target to export.
+#[derive(Debug)]
+pub struct ExportedTarget {
+    /// Its summary. A target that the run expected and lacks has one too, so that its export shows the gap.
+    pub summary: TargetJson,
+    /// What the gate needs to know about it.
+    pub record: ExportRecord,
+}
+
+/// All targets of a run, also those without results.
+///
+/// # Errors
+/// When the run's records cannot be read.
+pub fn exported_targets(results: &RunResults) -> Result<Vec<ExportedTarget>, Error> {
+    let run = read_with_metadata(&RunLocation::of_own_run(results.directory.clone()), now())?;
+    let targets = run.targets.iter().filter_map(|target| {
+        let summary = results.summary.targets.iter().find(|summary| summary.name == target.name);
+        let summary = summary.cloned().or_else(|| {
+            Some(TargetJson {
+                name: target.name.clone(),
+                dir: target_dir_name(&target.name)?,
+                labels: target.labels.clone(),
+                verdict: Some(Verdict::Incomplete),
+                ended: results.summary.ended,
+                ..TargetJson::default()
+            })
+        })?;
+        Some(ExportedTarget { summary, record: ExportRecord::new(&run, target) })
+    });
+    Ok(targets.collect())
+}
 
 /// Writes a target's results as a TestGrid and Prow build below `output_dir`, and returns the build's directory.
 ///
@@ -27,23 +64,26 @@ pub use sonobuoy::sonobuoy_archive;
 /// When its files cannot be read or written.
 pub fn write_testgrid_build(
     results: &RunResults,
-    target: &TargetJson,
-    metadata: &ExportMetadata,
+    ExportedTarget { summary: target, record }: &ExportedTarget,
     output_dir: &Path,
     notices: &Notices,
 ) -> Result<PathBuf, Error> {
+    let metadata = &ExportMetadata::of_any(&results.summary, target);
     let directory = claim_build(&output_dir.join(&target.dir), metadata)?;
     let write_bytes = |name: &str, bytes: Vec<u8>| {
         write_creating_dirs(&directory.join(name), |out| Ok(out.write_all(&bytes)?))
     };
-    let (mut log, _) = results.open_target_file(target, E2E_LOG)?;
-    write_creating_dirs(&directory.join("build-log.txt"), |mut out| {
-        Ok(io::copy(&mut log, &mut out).map(drop)?)
-    })?;
-    let (junit, _) = results.open_target_file(target, JUNIT)?;
-    write_creating_dirs(&directory.join("artifacts").join(JUNIT), |out| {
-        Ok(testgrid::copy_junit(junit, out)?)
-    })?;
+    write_json(&directory.join(exported::FILE_NAME), record)?;
+    if target.suite.is_some() {
+        let (mut log, _) = results.open_target_file(target, E2E_LOG)?;
+        write_creating_dirs(&directory.join("build-log.txt"), |mut out| {
+            Ok(io::copy(&mut log, &mut out).map(drop)?)
+        })?;
+        let (junit, _) = results.open_target_file(target, JUNIT)?;
+        write_creating_dirs(&directory.join("artifacts").join(JUNIT), |out| {
+            Ok(testgrid::copy_junit(junit, out)?)
+        })?;
+    }
     // Written last: tools that import a build wait for this file.
     match testgrid::finished_json(metadata) {
         Ok(bytes) => write_bytes("finished.json", bytes)?,

@@ -79,11 +79,12 @@ pub fn for_each_archive_file(
     mut visit: impl FnMut(&str, &mut dyn Read) -> io::Result<()>,
 ) -> io::Result<bool> {
     let mut result = Ok(());
-    let read_result = visit_archive_files(archive, display_name, &mut |name, content| {
-        if result.is_ok() {
-            result = visit(name, content);
-        }
-    });
+    let read_result =
+        visit_archive_files(archive, display_name, |_| false, &mut |name, content| {
+            if result.is_ok() {
+                result = visit(name, content);
+            }
+        });
     let is_archive = read_result.map_err(|error| io::Error::other(format_error_chain(&error)))?;
     result.map(|()| is_archive)
 }

@@ -45,6 +45,7 @@ pub use self::error::DiscoverError;
 pub(crate) use self::reuse::{invalidate_cache, is_catalog_reusable};
 pub(crate) use self::sharing::share_with_workers;
 use crate::suite::process::GuardProgram;
+use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 
 /// The dry run of a suite takes seconds. If it takes longer than this, the suite hangs.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
@@ -115,7 +116,7 @@ async fn list_or_load_specs(
     let cache = cache::DiscoveryCache::open(&options.cache)?;
     let key = cache::CacheKey::new(&binary, options);
     let mut is_fresh = sharing::lock_for(&key).lock_owned().await;
-    let (catalog, dry_run, cached) = match cache.load(&key) {
+    let (mut catalog, dry_run, cached) = match cache.load(&key) {
         Some((catalog, dry_run)) if is_worker && (*is_fresh || sharing::is_shared(&catalog)) => {
             (catalog, dry_run, true)
         }
@@ -124,6 +125,10 @@ async fn list_or_load_specs(
         }
     };
     *is_fresh = true;
+    // A script may wrap Kubernetes' suite.
+    catalog.may_fail_in_test_main = Some(
+        catalog.suite_description != KUBERNETES_SUITE && may_fail_in_test_main(&binary.path).await,
+    );
     if catalog.programmatic_focus && !options.allow_programmatic_focus {
         return Err(DiscoverError::ProgrammaticFocus { suite: binary.path });
     }

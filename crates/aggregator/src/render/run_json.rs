@@ -199,6 +199,7 @@ fn summarize_target(
             // Workers of earlier versions do not redact the arguments.
             arguments: redact_arguments(&catalog.arguments),
             environment: target.suite.env.keys().cloned().collect(),
+            may_fail_in_test_main: catalog.may_fail_in_test_main,
         }),
         specs,
         failures: failures.unwrap_or_default(),

@@ -251,13 +251,14 @@ pub struct DiffArgs {
 Exit status:
   0  every new operation that needs a conformance test has one
   1  at least one has none
+  2  the release has no log
   3  invalid input
   4  environment error")]
 pub struct GateArgs {
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]
     pub release: Option<MinorRelease>,
-    /// Only this run, or the logs that were added under this name. Default: all logs of the release.
+    /// Only this run, or the logs that were added under this name. Default: the release's newest run.
     #[arg(long, value_name = "NAME")]
     pub run: Option<String>,
     /// File with operations that need no conformance test, instead of the built-in list: one per line, or

@@ -14,7 +14,7 @@ use super::snapshot::JournalArgs;
 Exit status:
   0  ready: nothing was found, or only warnings
   1  not ready: there is at least one error
-  2  interrupted before all checks had finished
+  2  inconclusive: a check has no answer, or was interrupted. A forbidden read does not count
   3  invalid input
   4  a cluster cannot be reached")]
 #[command(group = ArgGroup::new("pods").args(["pull", "probe"]).multiple(true))]

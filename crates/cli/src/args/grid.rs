@@ -14,15 +14,15 @@ PATH is a directory with the results of many runs: of Multibeam, Sonobuoy, Hydro
 of Prow (started.json, finished.json, and JUnit files), whose layout `multibeam export` also writes.
 
 Exit status with --gate:
-  0  no test has started failing consistently
-  1  at least one has; with --strict also an old failure, or a spec that has stopped running
-  2  the newest runs are inconclusive
+  0  every target has a whole and recent run, and only flakes and known failures have failed
+  1  a test fails consistently or for a proved cause, or a spec has stopped running
+  2  results are missing, unreadable, or stale
 
 Examples:
   multibeam grid                                  # all targets in ./results
   multibeam grid --by cni --spec Services         # a line for each CNI, and only some tests
   multibeam grid --endpoint https://host:7400     # all runs of a coordinator
-  multibeam grid --gate --strict --notes notes.txt --github")]
+  multibeam grid --gate --notes notes.txt --github")]
 pub struct GridArgs {
     /// Directories with the results of runs. Default: the runs at --endpoint, or else in --results.
     #[arg(value_name = "PATH")]
@@ -58,7 +58,7 @@ pub struct GridArgs {
     /// target.
     #[arg(long, value_name = "FILE")]
     pub notes: Option<PathBuf>,
-    /// Exit with 1 for a regression, and with 2 if results are missing or inconclusive.
+    /// Exit with 1 if tests fail or have stopped running, and with 2 if results are missing or inconclusive.
     #[arg(long)]
     pub gate: bool,
     /// Print JSON: the whole grid, or with --gate the verdict and the changes.
@@ -82,7 +82,7 @@ pub struct GridArgs {
     /// Use only the runs with this name, such as the `name` in the nightly run file.
     #[arg(long = "name", value_name = "NAME", display_order = 4)]
     pub run_name: Option<String>,
-    /// With --gate: also fail for old failures and for specs that have stopped running, unless they are known failures.
+    /// Has no effect: the gate is always strict.
     #[arg(long, requires = "gate", display_order = 50)]
     pub strict: bool,
 }

@@ -31,7 +31,7 @@ impl From<&ShardArgs> for Sharding {
 #[command(after_help = "\
 Results are sorted into targets by their names and labels, so those of a whole matrix can be merged
 at once. If a shard was repeated, the newer result counts. If one is missing, truncated, or from another
-run, the merged run is incomplete.
+run or pipeline, the merged run is incomplete.
 
 Exit status: 0 passed, 1 specs failed, 2 incomplete, 3 invalid input, 4 environment error.
 
@@ -48,9 +48,12 @@ pub struct MergeArgs {
     /// Add the durations of the specs to this file, for `run --durations`.
     #[arg(long, value_name = "FILE")]
     pub durations: Option<PathBuf>,
-    /// Expected number of targets. Without this or --file, a target whose jobs left no results goes unnoticed.
+    /// Expected number of targets. Default: all targets of the run files that the jobs used.
     #[arg(long, value_name = "N")]
     pub targets: Option<usize>,
+    /// The CI pipeline in which the jobs ran. Default: the current one, on GitHub, GitLab, and Buildkite.
+    #[arg(long, value_name = "ID")]
+    pub pipeline: Option<String>,
     /// Print run.json instead of the summary.
     #[arg(long)]
     pub json: bool,

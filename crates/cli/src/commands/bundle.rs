@@ -1,5 +1,6 @@
 //! `multibeam bundle`: creates Certified Kubernetes submissions from run results.
 
+use multibeam_model::judgement::Judgement;
 use std::io::{self, Write as _};
 
 use multibeam_conformance::report::{self, Format};
@@ -12,7 +13,7 @@ use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::product::load_product;
 use crate::terminal::{print, print_note, write_json};
-use crate::view::verdict::{exit_for_verdict, report_colors};
+use crate::view::verdict::{evidence_of, report_colors};
 
 /// Creates a submission for each target, and prints their paths.
 pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliError> {
@@ -55,7 +56,8 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
         );
     }
     let worst_verdict = refused.iter().map(|bundled| bundled.checked.verdict).max();
-    Ok(worst_verdict.map_or(Exit::SUCCESS, exit_for_verdict))
+    Ok(worst_verdict
+        .map_or(Exit::SUCCESS, |verdict| Judgement::from_iter([evidence_of(verdict)]).into()))
 }
 
 /// The output of `--json`.

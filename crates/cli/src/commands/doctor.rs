@@ -1,6 +1,7 @@
 //! `multibeam doctor`: checks whether clusters are ready for a suite.
 
 use multibeam_kubernetes::Diagnosis;
+use multibeam_model::judgement::Judgement;
 use multibeam_rt::drain::Signals;
 use multibeam_runner::doctor::{ClusterDiagnoses, PodCheckOptions};
 use multibeam_runner::run_file::clusters::connection_settings;
@@ -68,15 +69,14 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
     // Return an error from the pod checks or the snapshot only after printing, because the other findings are still
     // useful.
     let completed = completed?;
-    let diagnoses = || reports.iter().map(|cluster| cluster.outcome.as_ref());
-    Ok(if diagnoses().any(|outcome| outcome.is_err()) {
-        Exit::ENVIRONMENT
-    } else if !completed {
-        Exit::INCOMPLETE
-    } else if diagnoses().flatten().any(Diagnosis::has_errors) {
-        Exit::FAILED
-    } else {
-        Exit::SUCCESS
+    let diagnoses: Result<Vec<_>, _> =
+        reports.iter().map(|cluster| cluster.outcome.as_ref()).collect();
+    Ok(match diagnoses {
+        Err(_) => Exit::ENVIRONMENT,
+        Ok(_) if !completed => Exit::INCOMPLETE,
+        Ok(diagnoses) => {
+            Judgement::from_iter(diagnoses.into_iter().map(Diagnosis::evidence)).into()
+        }
     })
 }
 

@@ -3,9 +3,7 @@
 
 use std::io::Write as _;
 
-use multibeam_grid::{
-    Column, GateReport, Grid, GridQuery, Results, TrendThresholds, Verdict, show,
-};
+use multibeam_grid::{Column, GateReport, Grid, GridQuery, Results, TrendThresholds, show};
 use multibeam_runs::grpc::connect;
 use multibeam_runs::grpc::served::RunClient;
 use multibeam_runs::past;
@@ -48,7 +46,6 @@ pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError>
     let grid = Grid::new(&results, &filter, &known_failures, thresholds, now().0);
     past::ensure_filter_matches(&grid, &results, &filter)?;
     let gate_report = GateReport::new(&grid, &results, &filter, &known_failures);
-    let gate_report = if args.strict { gate_report.into_strict() } else { gate_report };
     if let Some(path) = &args.html {
         let report_links = past::ReportLinks::of(&results, args.location.results_dir(), path);
         let link = |column: &Column| report_links.link(column);
@@ -77,14 +74,12 @@ pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError>
         append_job_summary(&gate_report.render_markdown())?;
         print_verbatim(|out| out.write_all(gate_report.github_annotations().as_bytes()))?;
     } else {
-        print(|out| view::write(out, &grid, &gate_report, terminal_width(), stdout_style(color)))?;
+        let known = if args.gate { gate_report.known_lines() } else { Vec::new() };
+        print(|out| {
+            view::write(out, &grid, &gate_report, &known, terminal_width(), stdout_style(color))
+        })?;
     }
-    Ok(match gate_report.digest.verdict {
-        _ if !args.gate => Exit::SUCCESS,
-        Verdict::Passed => Exit::SUCCESS,
-        Verdict::Failed => Exit::FAILED,
-        Verdict::Unknown => Exit::INCOMPLETE,
-    })
+    Ok(if args.gate { gate_report.digest.verdict.into() } else { Exit::SUCCESS })
 }
 
 /// Reads the results in the given paths, or else from the coordinator or the results directory.

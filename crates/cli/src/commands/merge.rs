@@ -14,8 +14,8 @@ use crate::view::DisplayOptions;
 
 /// Merges the results of several jobs into one run, and prints its summary.
 pub(super) fn run(args: MergeArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let MergeArgs { paths, results, durations, targets, json, notes, run_file } = args;
-    let merge = Merge { paths, results, targets, durations };
+    let MergeArgs { paths, results, durations, targets, pipeline, json, notes, run_file } = args;
+    let merge = Merge { paths, results, targets, pipeline, durations };
     let outcome = merge.perform(run_file.as_deref(), notes.as_deref(), &stderr_notices())?;
     if json {
         // Read `run.json` from disk, because `outcome.summary` also counts the tests of plugins and the file does not.

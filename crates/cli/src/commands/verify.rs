@@ -1,5 +1,6 @@
 //! `multibeam verify`: checks results against the rules for Certified Kubernetes.
 
+use multibeam_model::judgement::{Evidence, Judgement};
 use std::path::Path;
 
 use multibeam_conformance::report::{self, Format};
@@ -21,7 +22,7 @@ use crate::args::{ColorChoice, ReportFormat, VerifyArgs};
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::terminal::{print, print_verbatim};
-use crate::view::verdict::{exit_for_verdict, report_colors};
+use crate::view::verdict::{evidence_of, report_colors};
 
 /// Verifies each path, and prints the findings.
 pub(super) fn run(args: &VerifyArgs, color: ColorChoice) -> Result<Exit, CliError> {
@@ -34,10 +35,8 @@ pub(super) fn run(args: &VerifyArgs, color: ColorChoice) -> Result<Exit, CliErro
         Format::Github => print_verbatim(|out| report::write(out, Format::Github, &results))?,
         format => print(|out| report::write(out, format, &results))?,
     }
-    Ok(match report::worst_verdict(&results) {
-        Verdict::Verified if !is_complete => Exit::INCOMPLETE,
-        verdict => exit_for_verdict(verdict),
-    })
+    let verified = results.iter().map(|report| evidence_of(report.verdict));
+    Ok(Judgement::from_iter(verified.chain((!is_complete).then_some(Evidence::Gap))).into())
 }
 
 /// Verifies each set of results found at `args.paths`. Returns the reports, and a flag that is false if a run among the

@@ -3,6 +3,7 @@
 //! A `Series` holds the runs of one target. The `GateReport` says whether the CI job passes. In that report, `digest`
 //! summarizes recent changes, and `gaps` lists missing results, such as specs that stopped running.
 
+use multibeam_model::judgement::Evidence;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use std::time::Duration;
 use multibeam_grid::show::words;
 use multibeam_grid::{
     CellOutcome, Change, GateReport, Grid, Series, Status, TargetDigest, TestClassification,
-    TestDigest, Verdict,
+    TestDigest,
 };
 use multibeam_model::Timestamp;
 
@@ -28,11 +29,13 @@ const MAX_RUNS: usize = 20;
 /// The width of a test's status label.
 const LABEL_WIDTH: usize = 11;
 
-/// Writes each target with its failing, flaky, and fixed tests, followed by the failure causes and the verdict.
+/// Writes each target with its failing, flaky, and fixed tests, followed by the failure causes, the lines that would
+/// accept the failures, and the verdict.
 pub(crate) fn write(
     out: &mut impl Write,
     grid: &Grid<'_>,
     gate_report: &GateReport,
+    known_lines: &[&str],
     columns: usize,
     style: Style,
 ) -> io::Result<()> {
@@ -72,10 +75,15 @@ pub(crate) fn write(
     let mut lines = Vec::from_iter(lines.into_iter().map(|line| line.fit(columns)));
     lines.extend(gate_report.findings().terminal());
     lines.push(Line::new());
-    let verdict_role = match digest.verdict {
-        Verdict::Passed => Role::Good,
-        Verdict::Failed => Role::Bad,
-        Verdict::Unknown => Role::Warn,
+    if !known_lines.is_empty() {
+        lines.push(Line::styled(Role::Dim, &format!("{}:", words::KNOWN_LINES_CAPTION)));
+        lines.extend(known_lines.iter().map(|line| Line::styled(Role::Plain, line)));
+        lines.push(Line::new());
+    }
+    let verdict_role = match digest.verdict.worst() {
+        Evidence::Good => Role::Good,
+        Evidence::Failure => Role::Bad,
+        Evidence::Gap => Role::Warn,
     };
 
     lines.extend(
@@ -178,7 +186,7 @@ fn status_label(test: &TestDigest) -> (Role, String) {
         TestClassification::Failing => (Role::Bad, format!("fails {}×", test.failures)),
         TestClassification::New => (Role::Warn, "new".to_owned()),
         TestClassification::Flaky => (Role::Warn, format!("{} of {}", test.failures, test.results)),
-        TestClassification::Old => (Role::Dim, "always".to_owned()),
+        TestClassification::Old => (Role::Bad, "always".to_owned()),
         TestClassification::Known => (Role::Dim, "known".to_owned()),
         TestClassification::Mended => (Role::Good, "fixed".to_owned()),
     }
@@ -232,7 +240,7 @@ mod tests {
             Grid::new(&results, &query, &notes, TrendThresholds::default(), 5 * DAY + DAY / 2);
         let gate_report = GateReport::new(&grid, &results, &query, &notes);
         let mut out = Vec::new();
-        write(&mut out, &grid, &gate_report, 80, Style::PLAIN).unwrap();
+        write(&mut out, &grid, &gate_report, &[], 80, Style::PLAIN).unwrap();
         let expected = "\
 target    status   good runs  last good run
 iptables  flaky    4 of 5     night-5, 12h00m ago

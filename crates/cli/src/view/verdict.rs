@@ -2,17 +2,17 @@
 
 use multibeam_conformance::Verdict;
 use multibeam_conformance::report::Paint;
+use multibeam_model::judgement::Evidence;
 
 use crate::args::ColorChoice;
-use crate::error::Exit;
 use crate::terminal::stdout_style;
 
-/// The exit status for a verdict.
-pub(crate) fn exit_for_verdict(verdict: Verdict) -> Exit {
+/// What a verdict says about the results that it is for.
+pub(crate) fn evidence_of(verdict: Verdict) -> Evidence {
     match verdict {
-        Verdict::Verified => Exit::SUCCESS,
-        Verdict::NotVerified => Exit::FAILED,
-        Verdict::CouldNotTell => Exit::INCOMPLETE,
+        Verdict::Verified => Evidence::Good,
+        Verdict::NotVerified => Evidence::Failure,
+        Verdict::CouldNotTell => Evidence::Gap,
     }
 }
 

@@ -64,6 +64,25 @@ async fn the_doctor_says_whether_clusters_are_ready() {
 }
 
 #[tokio::test]
+async fn a_read_that_fails_is_a_gap_unless_it_is_forbidden() {
+    let home = tempfile::tempdir().unwrap();
+    for (resource, code, reason, expected) in [
+        ("/nodes", 500, "InternalError", 2),
+        ("/pods", 500, "InternalError", 2),
+        ("/nodes", 403, "Forbidden", 0),
+        ("/pods", 403, "Forbidden", 0),
+    ] {
+        let (server, kubeconfig) = cluster(&["a", "b"]).await;
+        server.on(move |request, _| {
+            request.path.ends_with(resource).then(|| Reply::failure(code, reason, "no"))
+        });
+        let (status, out, _) = run_cli(home.path(), &["doctor", "--kubeconfig", &kubeconfig]).await;
+        assert!(status == expected && out.contains("inconclusive"), "{resource} {code}");
+        assert_eq!(out.contains("use credentials"), code == 403);
+    }
+}
+
+#[tokio::test]
 async fn slow_a_cluster_of_a_run_file_that_does_not_answer_is_named() {
     let home = tempfile::tempdir().unwrap();
     let (mut server, kubeconfig) = cluster(&["a", "b"]).await;
@@ -204,7 +223,7 @@ async fn only_the_probe_tests_networking_and_it_reports_forbidden_checks() {
     let probe = ["--probe", "--json", "--registry", home.path().to_str().unwrap()];
     let (status, out, _) = run_cli(home.path(), &[&doctor[..], &probe].concat()).await;
     let parsed = &serde_json::from_str::<Value>(&out).unwrap()["clusters"][0];
-    assert_eq!((status, &parsed["findings"][0]["check"]), (0, &json!("unprobed")));
+    assert_eq!((status, &parsed["findings"][0]["check"]), (2, &json!("unprobed")));
     assert_eq!(parsed["probe"]["faults"], json!([]));
     assert!(parsed["probe"]["checks"][0]["said"].as_str().unwrap().contains("not for you"));
 }

@@ -128,8 +128,8 @@ fn runs_can_be_gated_individually_and_removed() {
     fs::write(dir.join("new.log"), event(2, "list", "/api/v1/pods")).unwrap();
     assert_eq!((coverage(&["add", "old.log"]).0, coverage(&["add", "new.log"]).0), (0, 0));
     let missing = |args: &[&str]| json(args)["missing"].as_array().unwrap().len();
-    assert_eq!(missing(&["gate", "--json", "--run", "new"]), missing(&["gate", "--json"]) + 1);
-    assert!(coverage(&["gate"]).2.contains("all 2 runs of v1.36 count"));
+    assert_eq!(missing(&["gate", "--json"]), missing(&["gate", "--json", "--run", "old"]) + 1);
+    assert!(coverage(&["gate"]).2.contains("the newest run is new"));
 
     let rename = ["add", "old.log", "--run", "before"];
     assert!(coverage(&rename).2.contains("there is no run before"));
@@ -137,6 +137,49 @@ fn runs_can_be_gated_individually_and_removed() {
     assert_eq!(coverage(&["remove", "old"]).0, 3);
     assert_eq!(coverage(&rename).2, "");
     assert_eq!(json(&["runs", "--json"])[0]["name"], "before");
+}
+
+#[test]
+fn an_old_log_hides_no_removed_test() {
+    for names in [["", "", ""], ["--run=nightly/1", "--run=nightly/2", "--run=nightly/3"]] {
+        let home = tempfile::tempdir().unwrap();
+        let coverage = |args: &[&str]| run(multibeam(home.path()).arg("coverage").args(args));
+        let missing_after = |id: u32, uri, time| {
+            let add = ["add", "audit.log", names[id as usize - 1]];
+            let log = event(id, "list", uri).replace("2026-12-18T17:39", time);
+            fs::write(home.path().join("audit.log"), log).unwrap();
+            assert_eq!(
+                coverage(&Vec::from_iter(add.into_iter().filter(|word| !word.is_empty()))).0,
+                0
+            );
+            let gate: Value = serde_json::from_str(&coverage(&["gate", "--json"]).1).unwrap();
+            gate["missing"].as_array().unwrap().len()
+        };
+        let new = "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies";
+        let with_test = missing_after(1, new, "2026-12-01T10:00");
+        assert_eq!(missing_after(2, "/api/v1/pods", "2026-12-01T10:05"), with_test);
+        assert_eq!(missing_after(3, "/api/v1/pods", "2026-12-20T10:00"), with_test + 1);
+    }
+}
+
+#[test]
+fn an_event_that_the_container_runtime_has_split_counts() {
+    let long = event(1, "list", &format!("/api/v1/pods?x={}", "a".repeat(40_000)));
+    let parts = Vec::from_iter(long.as_bytes().chunks(16 << 10).map(String::from_utf8_lossy));
+    let cri = parts.iter().map(|part| match part.strip_suffix('\n') {
+        Some(last) => format!("2026-12-18T17:39:43.5Z stdout F {last}\n"),
+        None => format!("2026-12-18T17:39:43.5Z stdout P {part}\n"),
+    });
+    let docker = parts
+        .iter()
+        .map(|part| format!("{}\n", serde_json::json!({"log": part, "stream": "stdout"})));
+    for log in [String::from_iter(cri), String::from_iter(docker)] {
+        let home = tempfile::tempdir().unwrap();
+        let coverage = |args: &[&str]| run(multibeam(home.path()).arg("coverage").args(args));
+        fs::write(home.path().join("0.log"), log).unwrap();
+        assert_eq!(coverage(&["add", "0.log"]).2, "");
+        assert!(coverage(&["operations"]).1.contains("listCoreV1PodForAllNamespaces"));
+    }
 }
 
 #[test]
@@ -162,7 +205,8 @@ fn the_gate_fails_for_new_operations_without_a_test() {
     assert!(
         coverage(&["gate", "--pending", "list.yaml", "--format", "junit"]).1.contains("<skipped ")
     );
-    assert!(coverage(&["gate", "--release", "v1.34"]).2.contains("no log of v1.34 was added"));
+    let (status, _, stderr) = coverage(&["gate", "--release", "v1.34"]);
+    assert!(status == 2 && stderr.contains("no log of v1.34 was added"), "{stderr}");
     assert_eq!(coverage(&["gate", "--release", "v1.25"]).0, 3, "nobody knows what was new");
     assert_eq!(coverage(&["gate", "--pending", "none.yaml"]).0, 3);
 }

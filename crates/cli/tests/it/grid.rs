@@ -2,6 +2,7 @@
 
 mod agreement;
 mod edge_cases;
+mod enclosed;
 mod imported;
 
 use std::fs;

@@ -47,7 +47,7 @@ fn describe_rerun(Rerun { target, run, selected, usual_size: usual }: &Rerun) ->
     )
 }
 
-/// A card for each group of specs that have stopped running: those that fail a strict gate, or else the others.
+/// A card for each group of specs that have stopped running: those that fail the gate, or else the others.
 pub fn stopped_specs(gaps: &CoverageGaps, are_losses: bool) -> Block {
     let groups =
         gaps.stopped.iter().zip(1..).filter(|(group, _)| group.is_coverage_loss() == are_losses);

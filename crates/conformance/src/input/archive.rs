@@ -27,9 +27,11 @@ const ZSTD_WINDOW_LOG_MAX: u32 = 25;
 /// How many bytes are needed to recognise an archive: a block of a tar file.
 const DETECTION_BYTES: u64 = 512;
 
-/// Called for each entry with the path, size, and content of a file, or with `None` for a directory.
-pub(super) type Visitor<'a> =
-    &'a mut dyn FnMut(Option<(&str, u64, &mut dyn Read)>) -> Result<(), InputError>;
+/// Called for each entry with the path, size, and content of a file, or with `None` for a directory. For a link, it
+/// gets an error, and may ignore that.
+pub(super) type Visitor<'a> = &'a mut dyn FnMut(
+    Result<Option<(&str, u64, &mut dyn Read)>, InputError>,
+) -> Result<(), InputError>;
 
 /// Reads an archive. Returns `None` if the stream is not an archive.
 pub(super) fn read(
@@ -37,7 +39,7 @@ pub(super) fn read(
     display_path: &str,
 ) -> Result<Option<Vec<Evidence>>, InputError> {
     let mut collector = EvidenceCollector::new(display_path.to_owned());
-    let is_archive = visit_entries(input, display_path, &mut |entry| match entry {
+    let is_archive = visit_entries(input, display_path, &mut |entry| match entry? {
         Some((path, size, content)) => {
             collector.add_entry(path, FileKind::File, size, || Ok(content))
         }
@@ -109,18 +111,19 @@ fn visit_entry(
     display_path: &str,
 ) -> Result<(), InputError> {
     let name = String::from_utf8_lossy(entry.path).into_owned();
-    let refuse = |fault| {
+    let error = |fault| {
         let entry = name.chars().take(MAX_DISPLAYED_NAME_CHARS).collect();
-        Err(InputError::Entry { path: display_path.to_owned(), entry, fault })
+        InputError::Entry { path: display_path.to_owned(), entry, fault }
     };
+    let refuse = |fault| Err(error(fault));
     let Some(relative_path) = safe_entry_path(&name) else { return refuse(EntryFault::Path) };
     match entry.kind {
         EntryType::Regular | EntryType::Continuous => {
-            visitor(Some((&relative_path, entry.size, entry.content)))
+            visitor(Ok(Some((&relative_path, entry.size, entry.content))))
                 .map_err(|error| attribute_to_archive(error, display_path))
         }
-        EntryType::Directory | EntryType::XGlobalHeader => visitor(None),
-        EntryType::Symlink | EntryType::Link => refuse(EntryFault::Link),
+        EntryType::Directory | EntryType::XGlobalHeader => visitor(Ok(None)),
+        EntryType::Symlink | EntryType::Link => visitor(Err(error(EntryFault::Link))),
         EntryType::GNUSparse => refuse(EntryFault::Sparse),
         _ => refuse(EntryFault::Device),
     }

@@ -6,7 +6,7 @@ use std::io::{self, Read};
 const BLOCK_BYTES: usize = 1 << 20;
 
 /// The longest line that is read. Only events with the bodies of large lists are longer.
-const MAX_LINE_BYTES: usize = 32 << 20;
+pub(super) const MAX_LINE_BYTES: usize = 32 << 20;
 
 /// The limit for skipping an overlong line. Beyond it, reading fails: the input is not a log, and may never end.
 const MAX_SKIPPED_LINE_BYTES: usize = 1 << 30;

@@ -21,6 +21,9 @@ use crate::user_agent;
 /// How many invalid lines are reported individually.
 const MAX_REPORTED_LINES: usize = 5;
 
+/// Logs with the same default name are one run, unless more than this many minutes lie between them.
+pub(crate) const MAX_PAUSE_MINUTES: u32 = 10;
+
 /// Audit logs that belong together: of one cluster, or of one job.
 #[derive(Clone, Debug)]
 pub struct AuditLogSet {
@@ -28,6 +31,8 @@ pub struct AuditLogSet {
     pub paths: Vec<PathBuf>,
     /// The run name under which the requests are stored.
     pub run: String,
+    /// Whether nobody chose that name. A log of another time then takes it over, and the earlier run is renamed.
+    pub has_default_name: bool,
     /// The release of the API server. If `None`, it is inferred from the user agents in the log.
     pub release: Option<MinorRelease>,
 }
@@ -74,6 +79,10 @@ type ReleaseHint = Option<(u8, MinorRelease)>;
 struct LogImport<'s> {
     transaction: Transaction<'s>,
     run_id: i64,
+    /// The release of the run's earlier logs.
+    previous_release: Option<MinorRelease>,
+    /// The run's name, if it is a default, until the first event shows whether the log continues that run.
+    default_name: Option<String>,
     /// The database id for each operation index of the router.
     operation_ids: Vec<i64>,
     summary: ImportSummary,
@@ -197,6 +206,8 @@ impl Store {
         let mut import = LogImport {
             transaction,
             run_id: run,
+            previous_release,
+            default_name: log.has_default_name.then(|| log.run.clone()),
             operation_ids: operations,
             summary,
             seen,
@@ -205,7 +216,7 @@ impl Store {
             time_range: times,
         };
         add_events(&router, &mut import)?;
-        let summary = import.finish(log, previous_release, may_borrow_operations)?;
+        let summary = import.finish(log, may_borrow_operations)?;
         if summary.requests > 0 {
             self.mark_used();
         }
@@ -259,7 +270,25 @@ impl LogImport<'_> {
         Ok(())
     }
 
+    /// Renames the run to `NAME@TIME` and starts a new one, if the log's first requests are of another time. Otherwise
+    /// last month's `audit.log` would count for today's.
+    fn start_over_if_apart(&mut self, [first, last]: &[String; 2]) -> Result<(), StoreError> {
+        let Some(name) = self.default_name.take() else { return Ok(()) };
+        let rename = "update or ignore runs set name = name || '@' || substr(begins, 1, 19) where id = ?1
+            and max(julianday(?2) - julianday(ends), julianday(begins) - julianday(?3)) * 24 * 60 > ?4";
+        if self
+            .transaction
+            .execute(rename, rusqlite::params![self.run_id, first, last, MAX_PAUSE_MINUTES])?
+            > 0
+        {
+            (self.run_id, self.previous_release) = find_or_create_run(&self.transaction, &name)?;
+            self.seen = SeenRequests::new(self.run_id);
+        }
+        Ok(())
+    }
+
     fn add_block(&mut self, mut block: BlockSummary) -> Result<(), StoreError> {
+        block.time_range.iter().try_for_each(|range| self.start_over_if_apart(range))?;
         self.summary.events += block.events;
         self.summary.problems += block.problems.len() as u64;
         update_release_hint(&mut self.release_hint, &block);
@@ -274,13 +303,13 @@ impl LogImport<'_> {
     }
 
     /// Stores the counts and commits. Fails if the logs had no events, if their release is unknown, or if it differs
-    /// from `previous_release`, the release of the run's earlier logs.
+    /// from that of the run's earlier logs.
     fn finish(
         mut self,
         log: &AuditLogSet,
-        previous_release: Option<MinorRelease>,
         may_borrow_operations: bool,
     ) -> Result<ImportSummary, StoreError> {
+        let previous_release = self.previous_release;
         if self.summary.events == 0 {
             let is_invalid_format =
                 |truncated: &TruncatedFile| truncated.error.kind() == io::ErrorKind::InvalidData;

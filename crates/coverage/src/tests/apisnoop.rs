@@ -36,7 +36,12 @@ fn the_answer_differs_only_where_apisnoop_is_wrong() {
     store.add_operations(MinorRelease::new(1, 22), &described.operations).unwrap();
     store
         .add_lines(
-            &AuditLogSet { paths: Vec::new(), run: "x".to_owned(), release: None },
+            &AuditLogSet {
+                paths: Vec::new(),
+                run: "x".to_owned(),
+                release: None,
+                has_default_name: false,
+            },
             lines.as_bytes(),
         )
         .unwrap();

@@ -70,6 +70,7 @@ fn credited(schedule: Schedule, ahead: i64) -> Vec<Option<String>> {
     fs::write(path_of("east-2.log"), "of another cluster").unwrap();
     let mut store = Store::empty().unwrap();
     let log = AuditLogSet {
+        has_default_name: false,
         paths: vec![path_of("east.log")],
         run: "night/east".to_owned(),
         release: None,

@@ -60,7 +60,12 @@ pub(crate) fn events() -> Vec<String> {
 }
 
 pub(crate) fn log(path: &Path, run: &str) -> AuditLogSet {
-    AuditLogSet { paths: vec![path.to_owned()], run: run.to_owned(), release: None }
+    AuditLogSet {
+        paths: vec![path.to_owned()],
+        run: run.to_owned(),
+        release: None,
+        has_default_name: false,
+    }
 }
 
 /// Creates a store with these events in a temporary directory.

@@ -117,6 +117,7 @@ pub(super) fn find_cause(
             fault.proof
         ),
         nodes: fault.nodes.clone(),
+        is_probed: true,
     })
 }
 

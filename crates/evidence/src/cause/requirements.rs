@@ -43,6 +43,7 @@ pub(super) fn find_cause(
         key: title.clone(),
         title,
         advice: capitalize(&NEEDS[row].advice) + ".",
+        is_probed: !source.is_empty() && !NEEDS[row].only_explains,
         proof: source + &unmet.proof,
         nodes: unmet.nodes.clone(),
     })

@@ -48,6 +48,7 @@ pub(super) fn find_likely_cause(
     Some(ProvenCause {
         key: format!("suspected on {name}: {}", likely.key),
         title: format!("Likely cause on {name}: {}", likely.title),
+        is_probed: false,
         ..likely
     })
 }

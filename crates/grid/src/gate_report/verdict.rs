@@ -2,6 +2,7 @@
 
 use crate::show::words::with_causes;
 use multibeam_html::document::Phrase;
+use multibeam_model::judgement::Evidence;
 use std::collections::BTreeMap;
 
 use multibeam_compare::show::gaps::describe_stop_cause;
@@ -18,8 +19,12 @@ const SEVERAL_NAMES_HINT: &str =
     "; the runs have several names, and `multibeam grid --name NAME` selects one";
 
 impl GateReport {
-    /// Collects the blockers, and derives the verdict from them.
-    pub(crate) fn decide_verdict(mut self) -> Self {
+    /// Collects the blockers, and derives the verdict from them. `inconclusive` are the gaps that the runs' records show.
+    pub(super) fn decide_verdict(
+        mut self,
+        inconclusive: Vec<GateBlocker>,
+        has_several_names: bool,
+    ) -> Self {
         let mut failing: BTreeMap<&str, Vec<(&str, u32)>> = BTreeMap::new();
         for (target, test) in
             self.digest.tests(TestClassification::Failing).chain(self.old_failures())
@@ -46,10 +51,7 @@ impl GateReport {
         let inconclusive_runs = self.digest.verdict_targets().filter_map(|target| {
             Some(GateBlocker::unknown(&target.name, target.unclear.clone()?, FIX_JOB_HINT))
         });
-        let inconclusive_targets =
-            self.inconclusive.iter().filter(|entry| self.is_strict() || !entry.is_strict_only);
-        let unknown =
-            inconclusive_targets.map(|entry| entry.blocker.clone()).chain(inconclusive_runs);
+        let unknown = inconclusive.into_iter().chain(inconclusive_runs);
         blockers.extend(
             BTreeMap::from_iter(unknown.map(|blocker| (blocker.target.clone(), blocker)))
                 .into_values(),
@@ -66,10 +68,12 @@ impl GateReport {
             blocker.message =
                 with_causes(Phrase::quoted(&blocker.message), groups, &blocker.tests).text();
         }
-        if self.has_several_names {
+        if has_several_names {
             blockers.iter_mut().for_each(|blocker| blocker.hint.push_str(SEVERAL_NAMES_HINT));
         }
-        self.digest.verdict = blockers.first().map_or(self.digest.verdict, |worst| worst.verdict);
+        let judged = self.digest.verdict_targets().map(|_| Evidence::Good);
+        self.digest.verdict =
+            judged.chain(blockers.iter().map(|blocker| blocker.verdict)).collect();
         self.blockers = blockers;
         self
     }

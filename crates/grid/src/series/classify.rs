@@ -11,7 +11,7 @@ use crate::results::CellOutcome;
 /// The classification of a test. Runs are identified by index, with 0 for the newest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// It fails consistently.
+    /// It fails consistently, or for a cause that the probe has proved.
     Steady {
         /// How often the test has failed, from the run in `since` onward.
         failures: usize,
@@ -65,9 +65,15 @@ impl TestClassifier<'_> {
         // Some tools list only failed tests, so absence can mean a pass. That is ruled out if the test came from a
         // report that lists all tests.
         let is_listed = row.cells.iter().flatten().any(|cell| cell.is_in_full_listing);
+        let is_probed = |run| {
+            row.outcome_at(run) == CellOutcome::Failed
+                && row.cause(run).is_some_and(|cause| cause.is_probed)
+        };
         let observed = self.runs.iter().enumerate().rev().map(|(index, run)| {
             let observed = match row.outcome_at(index) {
-                _ if !run.is_counted() || run.column.started < self.fixed_at => {
+                _ if !run.is_counted() && !is_probed(index)
+                    || run.column.started < self.fixed_at =>
+                {
                     TestObservation::Unknown
                 }
                 // A known failure that starts to crash or to hang is a new one.
@@ -93,8 +99,16 @@ impl TestClassifier<'_> {
         let (run_indices, history): (Vec<usize>, Vec<CountedResult>) =
             counted.map(|(index, result)| (self.runs.len() - 1 - index, result)).unzip();
         let first_recent = run_indices.partition_point(|index| *index >= self.recent_run_count);
-        let TrendAssessment { trend, flakes, results } =
-            classify_history(&history, first_recent, self.thresholds);
+        // A failure whose cause the probe has proved is no flake, so it need not happen again.
+        let newest_first = run_indices.iter().zip(&history).rev();
+        let mut streak = newest_first.take_while(|(_, result)| **result != CountedResult::Passed);
+        let failures =
+            if streak.any(|(run, _)| is_probed(*run)) { 1 } else { self.thresholds.failures };
+        let TrendAssessment { trend, flakes, results } = classify_history(
+            &history,
+            first_recent,
+            &TrendThresholds { failures, ..*self.thresholds },
+        );
         let state = match trend {
             _ if run_indices.is_empty() => State::Untold,
             _ if first_recent == run_indices.len() => State::Gone,

@@ -1,19 +1,13 @@
 //! The column headers of the test history: the state and counts of each run as a whole.
 
 use multibeam_compare::gaps::heuristics;
+use multibeam_reader::trend::is_broken;
 
 use super::{GridContext, Row};
 use crate::results::{CellOutcome, Column, ColumnResults, ColumnStatus};
 
-/// A run is broken if more than one in this many tests failed, which points to the cluster rather than the tests. Known
-/// failures do not count.
-const BROKEN_RUN_DIVISOR: usize = 2;
-
 /// An unfinished run older than this is considered abandoned.
 const MAX_RUNNING_NANOS: i64 = 24 * 3_600_000_000_000;
-
-/// With fewer results than this, failures never make a run broken.
-const MIN_RESULTS_FOR_BROKEN: usize = 10;
 
 /// The summary of one run in a series (one target's table of tests × runs).
 #[derive(Clone, Debug)]
@@ -133,9 +127,8 @@ fn column_header<'a>(
         RunState::Broken(
             reason.or(node_reason).unwrap_or_else(|| "no test has a result".to_owned()),
         )
-    } else if tests_without_known_failures >= MIN_RESULTS_FOR_BROKEN
-        && unexpected_failures * BROKEN_RUN_DIVISOR > tests_without_known_failures
-        || tests >= MIN_RESULTS_FOR_BROKEN && unexpected_failures * BROKEN_RUN_DIVISOR > tests
+    } else if is_broken(unexpected_failures, tests_without_known_failures)
+        || is_broken(unexpected_failures, tests)
     {
         RunState::Broken(format!(
             "{} of {tests} tests failed",
@@ -153,6 +146,11 @@ fn column_header<'a>(
         RunState::Incomplete(format!("it has only {tests} of {usual_size} tests"))
     } else if unexpected_failures > 0 {
         RunState::Failed
+    } else if run.iter().flat_map(|entry| &entry.metadata).any(|metadata| metadata.hides_test_main)
+    {
+        RunState::Incomplete(
+            "known failures hide the exit status of TestMain, which only a local run with these known failures checks".to_owned(),
+        )
     } else if rows_with(CellOutcome::Retried).any(|row| !row.is_excused_at(index)) {
         RunState::Flaky
     } else {

@@ -1,9 +1,10 @@
 //! Writes the status of targets as a badge for a README.
 
 use maud::html;
+use multibeam_model::judgement::Evidence;
 use multibeam_text::count;
 
-use crate::digest::{Digest, TestClassification, Verdict};
+use crate::digest::{Digest, TestClassification};
 use crate::gate_report::GateReport;
 use crate::grid::Grid;
 use crate::series::Status;
@@ -33,10 +34,10 @@ impl GateReport {
     /// A badge with the verdict of the CI gate (`multibeam grid --gate`).
     pub fn render_badge(&self, grid: &Grid<'_>) -> String {
         let failing: usize = self.blockers.iter().map(|blocker| blocker.tests.len()).sum();
-        match self.digest.verdict {
-            Verdict::Passed => draw(grid, Status::Passing, "passing"),
-            Verdict::Failed => draw(grid, Status::Failing, &format!("{failing} failing")),
-            Verdict::Unknown => draw(grid, Status::Broken, "inconclusive"),
+        match self.digest.verdict.worst() {
+            Evidence::Good => draw(grid, Status::Passing, "passing"),
+            Evidence::Failure => draw(grid, Status::Failing, &format!("{failing} failing")),
+            Evidence::Gap => draw(grid, Status::Broken, "inconclusive"),
         }
     }
 }

@@ -5,13 +5,14 @@ use multibeam_compare::show::document::cause_facts;
 use multibeam_compare::show::{JSON_HAS_ALL, gaps};
 use multibeam_html::State;
 use multibeam_html::document::{Block, Card, Document, Item, Phrase};
+use multibeam_model::judgement::Evidence;
 use multibeam_reader::message::Likeness;
 use multibeam_reader::test::title;
 use multibeam_text::message::headline;
 use multibeam_text::{Role, count, join_with_and, plural};
 
 use super::words;
-use crate::digest::{TestClassification, Verdict};
+use crate::digest::TestClassification;
 use crate::gate_report::GateReport;
 use crate::new_failures::NewFailureGroup;
 
@@ -37,6 +38,11 @@ impl GateReport {
         blocks.extend(kinds.map(|kind| {
             Block::Section("", words::heading(kind).to_owned(), vec![self.tests(kind)])
         }));
+        let known = self.known_lines().join("\n");
+        blocks.extend(
+            (!known.is_empty())
+                .then(|| Block::Details(words::KNOWN_LINES_CAPTION.to_owned(), known)),
+        );
         document(blocks).markdown()
     }
 
@@ -54,10 +60,10 @@ impl GateReport {
 
     /// The verdict, and its reasons.
     pub(super) fn verdict(&self) -> Vec<Block> {
-        let state = match self.digest.verdict {
-            Verdict::Passed => State::Passed,
-            Verdict::Failed => State::Failed,
-            Verdict::Unknown => State::Lost,
+        let state = match self.digest.verdict.worst() {
+            Evidence::Good => State::Passed,
+            Evidence::Failure => State::Failed,
+            Evidence::Gap => State::Lost,
         };
         let reasons = self.blockers.iter().map(|blocker| Item {
             text: format!("{}: {}", blocker.target, blocker.message),

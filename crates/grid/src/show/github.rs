@@ -1,5 +1,6 @@
 //! Renders the findings of the test history's CI gate as GitHub Actions annotations.
 
+use multibeam_model::judgement::Evidence;
 use std::fmt::Write as _;
 
 use multibeam_compare::show::gaps::{describe_stop_cause, stopped_specs_headline};
@@ -7,7 +8,7 @@ use multibeam_text::github::{escape_legacy_commands, escape_message, escape_prop
 use multibeam_text::{escape_unprintable, sanitize_line};
 
 use super::words;
-use crate::digest::{TestClassification, Verdict};
+use crate::digest::TestClassification;
 use crate::gate_report::GateReport;
 
 /// How many annotations of one level GitHub shows for a step.
@@ -40,23 +41,22 @@ impl GateReport {
                 );
             }
         }
-        let level = if self.is_strict() { "error" } else { "warning" };
-        for group in
-            self.gaps.stopped.iter().filter(|group| group.is_coverage_loss()).take(MAX_ANNOTATIONS)
-        {
+        for group in self.coverage_losses().take(MAX_ANNOTATIONS) {
             let (title, text) = (
                 escape_property(&escape_unprintable(&stopped_specs_headline(group))),
                 escape_message(&escape_unprintable(&describe_stop_cause(group))),
             );
-            let _ = writeln!(out, "::{level} title={title}::{text}");
+            let _ = writeln!(out, "::error title={title}::{text}");
         }
-        for blocker in &self.blockers {
-            let _ =
-                writeln!(out, "{}", escape_legacy_commands(&sanitize_line(&blocker.to_string())));
+        let known = self.known_lines();
+        let caption = known.first().map(|_| format!("{}:", words::KNOWN_LINES_CAPTION));
+        let lines = caption.into_iter().chain(known.into_iter().map(str::to_owned));
+        for line in lines.chain(self.blockers.iter().map(ToString::to_string)) {
+            let _ = writeln!(out, "{}", escape_legacy_commands(&sanitize_line(&line)));
         }
         let verdict = escape_unprintable(&self.verdict_sentence()).into_owned();
-        match digest.verdict {
-            Verdict::Unknown => {
+        match digest.verdict.worst() {
+            Evidence::Gap => {
                 let _ = writeln!(out, "::error title=unknown::{}", escape_message(&verdict));
             }
             _ => {

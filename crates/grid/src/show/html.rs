@@ -21,7 +21,7 @@ pub use urls::relative_url;
 
 use super::words;
 use super::words::format_date_time;
-use crate::digest::{TargetDigest, TestClassification, Verdict};
+use crate::digest::{TargetDigest, TestClassification};
 use crate::gate_report::GateReport;
 use crate::grid::Grid;
 use crate::results::{CellOutcome, Column};

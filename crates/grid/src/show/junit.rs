@@ -1,6 +1,7 @@
 //! Renders the newest run of each target as JUnit XML, for GitLab, Jenkins, and others. Only tests that fail the CI
 //! gate (`multibeam grid --gate`) are reported as failures. An inconclusive run is an error.
 
+use multibeam_model::judgement::Evidence;
 use multibeam_reader::test::title;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +9,7 @@ use multibeam_compare::show::gaps::describe_stop_cause;
 use multibeam_text::junit::{self, Case, Outcome, Suite};
 
 use super::words;
-use crate::digest::{TargetDigest, TestClassification, Verdict};
+use crate::digest::{TargetDigest, TestClassification};
 use crate::gate::GateBlocker;
 use crate::gate_report::GateReport;
 use crate::grid::Grid;
@@ -56,7 +57,7 @@ impl GateReport {
 /// adds a case for the blocker itself.
 fn add_blocker(suites: &mut Vec<Suite>, blocker: &GateBlocker) {
     let GateBlocker { verdict, target, message, hint, .. } = blocker;
-    let outcome = if *verdict == Verdict::Failed { Outcome::Failed } else { Outcome::Error };
+    let outcome = if *verdict == Evidence::Failure { Outcome::Failed } else { Outcome::Error };
     let titles = BTreeSet::from_iter(blocker.titles());
     let cases =
         suites.iter_mut().filter(|suite| suite.name == *target).flat_map(|suite| &mut suite.cases);
@@ -82,7 +83,7 @@ fn add_blocker(suites: &mut Vec<Suite>, blocker: &GateBlocker) {
 }
 
 /// The cases for one target's newest run, with an extra case for the run itself if it is inconclusive (`unclear`).
-/// `old_failures` are the tests that have failed since the oldest run, and fail a strict gate.
+/// `old_failures` are the tests that have failed since the oldest run.
 fn cases(
     series: &Series<'_>,
     target_digest: &TargetDigest,

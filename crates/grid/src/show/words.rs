@@ -4,6 +4,7 @@
 use crate::digest::RerunDigest;
 use crate::new_failures::NewFailureGroup;
 use multibeam_html::document::Phrase;
+use multibeam_model::judgement::Evidence;
 use multibeam_run_format::cause::Cause;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,9 +14,13 @@ pub use multibeam_compare::show::words::format_times;
 use multibeam_text::count;
 use multibeam_text::{join_with_and, plural};
 
-use crate::digest::{Change, Digest, TestClassification, TestDigest, Verdict};
+use crate::digest::{Change, Digest, TestClassification, TestDigest};
 use crate::gate_report::GateReport;
 use crate::series::Status;
+
+/// The caption of the lines that accept the gate's failures.
+pub const KNOWN_LINES_CAPTION: &str =
+    "to accept these failures, add these lines to the file of known failures";
 
 /// A time in UTC: `2026-12-24 02:00`.
 pub fn format_date_time(nanos: i64) -> String {
@@ -23,32 +28,13 @@ pub fn format_date_time(nanos: i64) -> String {
     time.strftime("%Y-%m-%d %H:%M").to_string()
 }
 
-/// The verdict, based only on the digest: the summary of each target's newest runs.
-pub(crate) fn verdict(digest: &Digest) -> Phrase {
-    let failing = digest.tests(TestClassification::Failing);
-    let tests = BTreeSet::from_iter(failing.map(|(_, entry)| entry.id()));
-    let consistently = digest.consistently();
-    Phrase::words(match (digest.verdict, tests.len()) {
-        (Verdict::Failed, 1) => format!("1 test has started failing{consistently}"),
-        (Verdict::Failed, tests) => format!("{tests} tests have started failing{consistently}"),
-        (Verdict::Passed, _) => format!("no test has started failing{consistently}"),
-        (Verdict::Unknown, _) => {
-            let reason = digest
-                .verdict_targets()
-                .find_map(|target| Some(format!("{}: {}", target.name, target.unclear.as_ref()?)));
-            return inconclusive(reason.unwrap_or_else(|| "there are no results".to_owned()));
-        }
-    })
-}
-
-fn inconclusive(reason: String) -> Phrase {
-    Phrase::words("the newest runs are inconclusive (").quote(reason).and(")")
-}
-
 impl Digest {
-    /// The word for failures that fail the gate, with a space before it. It is empty if one failure is enough.
+    /// The word for the failures that fail the gate, with a space before it. It is empty if one failure was enough.
     pub(crate) fn consistently(&self) -> &'static str {
-        if self.failure_threshold > 1 { " consistently" } else { "" }
+        let mut failing =
+            self.tests(TestClassification::Failing).chain(self.tests(TestClassification::Old));
+        let is_repeated = failing.all(|(_, test)| test.failures >= self.failure_threshold);
+        if is_repeated && self.failure_threshold > 1 { " consistently" } else { "" }
     }
 }
 
@@ -97,46 +83,36 @@ impl GateReport {
         self.verdict_phrase().text()
     }
 
-    /// Unlike [`verdict`], this includes what fails only a strict gate: tests that have always failed, and specs that
-    /// stopped running.
     pub(crate) fn verdict_phrase(&self) -> Phrase {
-        if self.is_strict() && self.digest.verdict == Verdict::Passed {
-            return Phrase::words(
+        match (self.digest.verdict.worst(), self.blockers.first()) {
+            (Evidence::Good, _) => Phrase::words(
                 "no test fails consistently or has stopped running, except for known ones",
-            );
+            ),
+            (Evidence::Gap, first) => Phrase::words("the newest runs are inconclusive (")
+                .quote(first.map_or("there are no results".to_owned(), |first| {
+                    format!("{}: {}", first.target, first.message)
+                }))
+                .and(")"),
+            (Evidence::Failure, _) => self.describe_failures(),
         }
-        if let Some(first) = self.blockers.first().filter(|first| first.verdict == Verdict::Unknown)
-        {
-            return inconclusive(format!("{}: {}", first.target, first.message));
-        }
-        let old_failure_count =
-            BTreeSet::from_iter(self.old_failures().into_iter().map(|(_, test)| test.id())).len();
-        let stopped_specs =
-            self.coverage_losses().flat_map(|group| &group.specs).map(|spec| &spec.spec);
-        let stopped_specs = BTreeSet::from_iter(stopped_specs).len();
-        if old_failure_count + stopped_specs == 0 && self.digest.verdict != Verdict::Failed {
-            return verdict(&self.digest);
-        }
-        let has_new_failures = old_failure_count + stopped_specs == 0
-            || self.digest.tests(TestClassification::Failing).next().is_some();
-        let has = |number| plural(number, "has", "have");
+    }
+
+    fn describe_failures(&self) -> Phrase {
+        let new = self.digest.tests(TestClassification::Failing).map(|(_, test)| test.id());
+        let new = BTreeSet::from_iter(new);
+        let old = BTreeSet::from_iter(self.old_failures().into_iter().map(|(_, test)| test.id()));
+        let stopped = self.coverage_losses().flat_map(|group| &group.specs).map(|spec| &spec.spec);
+        let started = format!("started failing{}", self.digest.consistently());
         let parts = [
-            has_new_failures.then(|| verdict(&self.digest).text()),
-            (old_failure_count > 0).then(|| {
-                format!(
-                    "{} {} failed since the first run",
-                    count(old_failure_count, "test"),
-                    has(old_failure_count)
-                )
-            }),
-            (stopped_specs > 0).then(|| {
-                format!("{} {} stopped running", count(stopped_specs, "spec"), has(stopped_specs))
-            }),
+            (new.len(), "test", started.as_str()),
+            (old.len(), "test", "failed since the first run"),
+            (BTreeSet::from_iter(stopped).len(), "spec", "stopped running"),
         ];
-        let failing = self.digest.tests(TestClassification::Failing).chain(self.old_failures());
-        let failing = BTreeSet::from_iter(failing.map(|(_, test)| test.id()));
-        let failing = Vec::from_iter(failing.into_iter().map(|(name, _)| name.to_owned()));
-        let sentence = Phrase::words(join_with_and(&Vec::from_iter(parts.into_iter().flatten())));
+        let parts = parts.into_iter().filter(|part| part.0 > 0).map(|(number, noun, what)| {
+            format!("{} {} {what}", count(number, noun), plural(number, "has", "have"))
+        });
+        let failing = Vec::from_iter(new.union(&old).map(|(name, _)| (*name).to_owned()));
+        let sentence = Phrase::words(join_with_and(&Vec::from_iter(parts)));
         with_causes(sentence, self.digest.causes.iter().filter(|_| !failing.is_empty()), &failing)
     }
 }

@@ -1,49 +1,49 @@
 //! Tests that every output format of the gate agrees with its exit status.
 
 use multibeam_model::SpecState;
+use multibeam_model::judgement::Evidence;
 use multibeam_reader::{Outcome, Test, TestRole};
 use multibeam_run_format::cause::Cause;
 use std::sync::Arc;
 
 use super::{DAY, add, add_target, results_of, with_gate_report, with_grid, with_queried_grid};
-use crate::digest::{TestClassification, Verdict};
+use crate::digest::TestClassification;
 use crate::query::GridQuery;
 use crate::results::{Column, ColumnStatus, Results};
 use crate::series::Status;
-use crate::show::words;
 
 /// Checks the verdict, and the numbers of failures and errors in the outputs.
 #[track_caller]
-fn check(results: &Results, verdict: Verdict, failures: usize, errors: usize) {
+fn check(results: &Results, verdict: Evidence, failures: usize, errors: usize) {
     with_gate_report(results, "", |grid, report| {
         let (junit, github) = (report.render_junit(grid), report.github_annotations());
         let counts = (junit.matches("<failure").count(), junit.matches("<error").count());
-        assert_eq!((report.digest.verdict, counts), (verdict, (failures, errors)), "{junit}");
+        assert_eq!(
+            (report.digest.verdict.worst(), counts),
+            (verdict, (failures, errors)),
+            "{junit}"
+        );
         assert_eq!(github.matches("::error").count(), failures + errors, "{github}");
     });
 }
 
 #[test]
-fn a_target_that_is_no_longer_run_fails_nothing() {
+fn a_target_that_is_no_longer_run_is_an_error() {
     let mut results = results_of(&[("a", "PPPPPPPPPPPPPP")]);
     add_target(&mut results, "old", &[("a", "PFFF")]);
-    check(&results, Verdict::Passed, 0, 0);
-    add_target(&mut results, "u", &[("a", "PPPPPPPPPPPPP-")]);
-    with_grid(&results, |_, digest| {
-        assert!(words::verdict(digest).text().contains("(u: no test has"))
-    });
+    check(&results, Evidence::Gap, 0, 1);
 }
 
 #[test]
 fn a_broken_run_is_an_error() {
     let tests = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"].map(|test| (test, "PPF"));
-    check(&results_of(&tests), Verdict::Unknown, 0, 1);
-    check(&results_of(&[("a", "PP-")]), Verdict::Unknown, 0, 1);
+    check(&results_of(&tests), Evidence::Gap, 0, 1);
+    check(&results_of(&[("a", "PP-")]), Evidence::Gap, 0, 1);
 }
 
 #[test]
 fn a_consistent_failure_counts_if_the_newest_run_left_the_test_out() {
-    check(&results_of(&[("a", "PFFF-"), ("b", "PPPPP")]), Verdict::Failed, 1, 0);
+    check(&results_of(&[("a", "PFFF-"), ("b", "PPPPP")]), Evidence::Failure, 1, 0);
 }
 
 /// Two runs in which three tests pass, and a third one in which only these do.
@@ -75,26 +75,23 @@ fn a_run_that_tested_too_little_or_failed_outside_of_its_tests_is_inconclusive()
         (with_third_run(ColumnStatus::Untold, &["a"], None), "it has only 1 of 3 tests"),
         (results_of(&[("a", "PF"), ("b", "P-"), ("c", "P-")]), "it has only 1 of 3 tests"),
     ] {
-        check(&results, Verdict::Unknown, 0, 1);
-        with_grid(&results, |grid, digest| {
+        check(&results, Evidence::Gap, 0, 1);
+        with_gate_report(&results, "", |grid, report| {
             assert_eq!(grid.series[0].status, Status::Broken, "{reason}");
-            assert_eq!(
-                words::verdict(digest).text(),
-                format!("the newest runs are inconclusive (t: {reason})")
-            );
+            assert_eq!(report.blockers[0].message, reason);
         });
     }
     // The failures of an incomplete run still count.
     let steady = results_of(&[("a", "PFFF"), ("b", "PPP-"), ("c", "PPP-")]);
-    with_grid(&steady, |_, digest| assert_eq!(digest.verdict, Verdict::Failed));
+    with_grid(&steady, |_, digest| assert_eq!(digest.verdict.worst(), Evidence::Failure));
 }
 
 #[test]
 fn a_run_is_not_too_small_if_it_says_that_it_passed_or_only_one_was_larger() {
-    check(&with_third_run(ColumnStatus::Passed, &["a"], None), Verdict::Passed, 0, 0);
-    check(&results_of(&[("a", "PPPP"), ("b", "-P--"), ("c", "-P--")]), Verdict::Passed, 0, 0);
+    check(&with_third_run(ColumnStatus::Passed, &["a"], None), Evidence::Good, 0, 0);
+    check(&results_of(&[("a", "PPPP"), ("b", "-P--"), ("c", "-P--")]), Evidence::Good, 0, 0);
     // Runs without results do not count toward the usual number of tests.
-    check(&results_of(&[("a", "P--P"), ("b", "P---"), ("c", "P---")]), Verdict::Unknown, 0, 1);
+    check(&results_of(&[("a", "P--P"), ("b", "P---"), ("c", "P---")]), Evidence::Gap, 0, 1);
 }
 
 #[test]
@@ -102,7 +99,7 @@ fn a_smaller_selection_becomes_the_usual_one() {
     let dropped = "P-----------";
     check(
         &results_of(&[("a", "PPPPPPPPPPPP"), ("b", dropped), ("c", dropped)]),
-        Verdict::Passed,
+        Evidence::Good,
         0,
         0,
     );
@@ -137,11 +134,11 @@ fn failures_from_before_a_fix_do_not_make_a_target_flaky() {
 fn an_unreadable_run_hides_no_consistent_failure() {
     // The unreadable run is the third.
     for (letters, verdict, failures, errors) in [
-        ("PF-F", Verdict::Unknown, 0, 1),
-        ("---FFF", Verdict::Unknown, 0, 1),
-        ("PP-FFF", Verdict::Failed, 1, 0),
-        ("PF-PF", Verdict::Passed, 0, 0),
-        ("PF-FP", Verdict::Passed, 0, 0),
+        ("PF-F", Evidence::Gap, 0, 1),
+        ("---FFF", Evidence::Failure, 1, 0),
+        ("PP-FFF", Evidence::Failure, 1, 0),
+        ("PF-PF", Evidence::Good, 0, 0),
+        ("PF-FP", Evidence::Good, 0, 0),
     ] {
         let mut results = results_of(&[("a", letters)]);
         let end =
@@ -222,6 +219,35 @@ fn a_regression_counts_although_its_namesake_has_gone() {
                 tests,
             );
         }
-        check(&results, Verdict::Failed, 1, 0);
+        check(&results, Evidence::Failure, 1, 0);
+    }
+}
+
+#[test]
+fn a_failure_whose_cause_the_probe_has_proved_is_no_flake() {
+    let names = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
+    for (is_probed, failures, verdict) in
+        [(true, 1, Evidence::Failure), (true, 9, Evidence::Failure), (false, 1, Evidence::Good)]
+    {
+        let mut results = results_of(&names.map(|name| (name, "PP")));
+        let cause = Arc::new(Cause {
+            title: "Services are down".to_owned(),
+            is_probed,
+            ..Cause::default()
+        });
+        let mut tests = super::passed(&names[failures..]);
+        tests.extend(names[..failures].iter().map(|name| {
+            Test::new((*name).to_owned(), TestRole::Test, Outcome::failure(SpecState::Failed))
+                .with_failure("no answer", Some(cause.clone()))
+        }));
+        add(
+            &mut results,
+            Column { target: "t".to_owned(), started: 3 * DAY, ..Column::default() },
+            tests,
+        );
+        with_gate_report(&results, "", |_, report| {
+            assert_eq!(report.digest.verdict.worst(), verdict);
+            assert_eq!(report.verdict_sentence().contains("Services are down"), is_probed);
+        });
     }
 }

@@ -83,6 +83,15 @@ impl CheckResults {
         self.to_checkup_with_certainty(Certainty::Proven)
     }
 
+    /// Whether a check was possible, but neither passed nor failed.
+    pub(super) fn is_undecided(&self) -> bool {
+        let needs = NEEDS.iter().filter(|need| !need.only_explains);
+        let mut verdicts = needs.filter_map(|need| self.verdicts.get(&*need.id)).flatten();
+        verdicts.any(|(_, verdict)| {
+            matches!(verdict, StepVerdict::Suspected(_) | StepVerdict::Unknown(_))
+        })
+    }
+
     /// Returns the requirements that are unmet with at least `certainty`. Omits requirements that even a healthy
     /// cluster can fail to meet.
     pub(super) fn faults(&self, certainty: Certainty) -> Vec<UnmetNeed> {

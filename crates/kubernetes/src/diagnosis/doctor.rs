@@ -20,6 +20,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::SignedDuration;
+use multibeam_model::judgement::Evidence;
 use serde::Serialize;
 
 pub(crate) use checks::abbreviated_list;
@@ -107,9 +108,20 @@ pub struct Diagnosis {
     /// The flags that `e2e.test` needs on this cluster so that its startup wait does not time out. Empty if the
     /// defaults work.
     pub suite_flags: Vec<String>,
+    /// Whether a check that the user may make has no answer.
+    pub has_gap: bool,
 }
 
 impl Diagnosis {
+    /// What the checks prove about the cluster.
+    pub fn evidence(&self) -> Evidence {
+        match (self.has_errors(), self.has_gap) {
+            (true, _) => Evidence::Failure,
+            (false, true) => Evidence::Gap,
+            (false, false) => Evidence::Good,
+        }
+    }
+
     /// Adds findings of other checks, such as [`PullReport::findings`](crate::pull::PullReport::findings).
     pub fn add_findings(&mut self, findings: impl IntoIterator<Item = Finding>) {
         self.findings.extend(findings);
@@ -121,11 +133,12 @@ impl Diagnosis {
         self.findings.iter().any(|finding| finding.check == CLUSTER_STARTING_CHECK)
     }
 
-    /// Whether a check has no result, because the cluster was too slow or the user lacks a permission.
+    /// Whether a check has no result, even if the user only lacks a permission.
     pub fn is_inconclusive(&self) -> bool {
-        self.findings.iter().any(|finding| {
-            [INCONCLUSIVE_PROBE_CHECK, UNREADABLE_RESOURCES_CHECK].contains(&finding.check)
-        })
+        self.has_gap
+            || self.findings.iter().any(|finding| {
+                [INCONCLUSIVE_PROBE_CHECK, UNREADABLE_RESOURCES_CHECK].contains(&finding.check)
+            })
     }
 
     /// Whether a run would fail, or could not be certified.

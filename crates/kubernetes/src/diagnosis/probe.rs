@@ -14,7 +14,9 @@ use std::time::Duration;
 
 use futures::future::join;
 use multibeam_probe::suspicion::Certainty;
-use multibeam_probe::{CheckTracker, Observations, describe_inconclusive, diagnose};
+use multibeam_probe::{
+    CheckTracker, Observations, describe_inconclusive, describe_skipped, diagnose,
+};
 use tokio::time::timeout;
 
 use crate::client::Cluster;
@@ -153,6 +155,12 @@ impl Probe {
     /// Waits for the namespace to be deleted. Returns its name if it still exists after `time`.
     pub async fn namespace_remaining_after(&self, time: Duration) -> Option<&str> {
         (!self.scratch.wait_until_deleted(time, self.poll).await).then_some(&self.scratch.name)
+    }
+
+    /// Whether no node was probed, or a check that was not skipped has no answer.
+    pub fn is_undecided(&self) -> bool {
+        self.seen.nodes.is_empty()
+            || describe_inconclusive(&self.seen).len() > describe_skipped(&self.seen).len()
     }
 
     /// Converts the probe's faults and inconclusive checks into findings.

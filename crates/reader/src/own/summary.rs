@@ -96,6 +96,8 @@ pub fn assemble(
             directories: vec![json.dir.clone()],
             evidence: TargetEvidence::read(&evidence.join(&json.dir)),
             suites: content.suites,
+            may_fail_in_test_main: json.may_fail_in_test_main(),
+            has_lost_processes: !summary.resumed.is_empty() || !json.lost_attempts.is_empty(),
             roster: content.roster,
             ..TargetRun::default()
         };

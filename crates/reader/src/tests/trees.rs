@@ -156,23 +156,28 @@ fn zip_files_with_wrong_sizes_and_zip_bombs_are_rejected() {
 }
 
 #[test]
-fn unsupported_json_reports_get_a_warning() {
-    let warnings = |json: &str| {
-        let home = tree(&[("job/1/junit.xml", JUNIT), ("job/1/json/more.json", json)]);
-        assert_eq!(run_statuses(home.path()), ["job 1 NoFailure"]);
-        let run_warnings = crate::location::read(&home.path().join("job/1"), NOW).unwrap().warnings;
-        [discover_runs(home.path()).unwrap().warnings.len(), run_warnings.len()]
+fn json_reports_of_other_tools_count_and_their_settings_do_not() {
+    let statuses = |json: &str| {
+        run_statuses(tree(&[("job/1/junit.xml", JUNIT), ("job/1/more.json", json)]).path())
     };
     for json in [
         r#"{"numFailedTests":1,"numPassedTests":0,"numTotalTestSuites":1}"#,
         r#"{ "stats": { "suites": 1, "passes": 0, "failures": 1 } }"#,
-        r#"{"config": {"rootDir": "/", "forbidOnly": true}, "suites": []}"#,
         r#"{"exitcode": 1, "summary": {"failed": 1, "collected": 1}}"#,
+    ] {
+        assert_eq!(statuses(json), ["job 1 Failed"], "{json}");
+    }
+    for json in [
+        r#"{"numFailedTests":9,"numPassedTests":1,"numTotalTestSuites":1}"#,
+        r#"{"config": {"rootDir": "/", "forbidOnly": true}, "suites": []}"#,
         r#"{"results": {"tool": {"name": "a"}, "summary": {"pending": 0}}}"#,
     ] {
-        assert_eq!(warnings(json), [1, 1], "{json}");
+        assert!(statuses(json)[0].starts_with("job 1 Incomplete"), "{json}");
     }
-    assert_eq!(warnings(r#"{"name":"app","jest":{"rootDir":"src"},"config":{}}"#), [0, 0]);
+    assert_eq!(
+        statuses(r#"{"name":"app","jest":{"rootDir":"src"},"config":{}}"#),
+        ["job 1 NoFailure"]
+    );
 }
 
 #[test]

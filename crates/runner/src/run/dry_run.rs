@@ -138,6 +138,7 @@ fn summary_of_target(
             arguments: [vec![format!("--{}", DRY_RUN_FLAGS[0])], catalog.arguments.clone()]
                 .concat(),
             environment: target.suite.env.keys().cloned().collect(),
+            may_fail_in_test_main: catalog.may_fail_in_test_main,
         }),
         specs: Some(SpecsJson { total, selected, states, ..SpecsJson::default() }),
         ..TargetJson::default()

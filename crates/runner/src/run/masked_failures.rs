@@ -60,12 +60,17 @@ pub(super) async fn find_failures(
     target_names: &BTreeSet<String>,
     record: &RunRecord,
 ) -> Result<Vec<Problem>, Error> {
-    let (kind, cause, dir_prefix) =
-        if follow_up.first_run.results.summary.verdict == Some(Verdict::Passed) {
-            (ProblemKind::MaskedByStop, "a stop", "after-stop")
-        } else {
-            (ProblemKind::MaskedByKnownFailure, "a known failure", "without-known")
-        };
+    let summary = &follow_up.first_run.results.summary;
+    let mut checked = summary
+        .targets
+        .iter()
+        .filter(|target| target_names.contains(summary.target_round(target).target));
+    let (kind, cause, dir_prefix) = if checked.all(|target| target.verdict == Some(Verdict::Passed))
+    {
+        (ProblemKind::MaskedByStop, "a stop or a lost process", "after-stop")
+    } else {
+        (ProblemKind::MaskedByKnownFailure, "a known failure", "without-known")
+    };
     let new_problem = |target: &TargetSpec, detail: String| Problem {
         target: target.name.clone(),
         ..Problem::new(kind).with_subject(detail)

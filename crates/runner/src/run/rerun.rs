@@ -11,6 +11,7 @@ use multibeam_ginkgo::disposition::is_multibeam_reason;
 use multibeam_ginkgo::dryrun::Selection;
 use multibeam_model::run::{DisruptiveSpecs, RunSpec};
 use multibeam_model::spec_id::{NameSource, SpecId, SpecList};
+use multibeam_reader::attempt::Attempt;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_reader::{IncompleteReason, Run, TargetRun, TargetRunStatus, Test, TestRole};
 use multibeam_run_format::problem::{Problem, ProblemKind};
@@ -46,6 +47,9 @@ struct SpecsToRerun {
     failed: BTreeSet<String>,
     /// Specs that have no result, or may have caused a failure outside of specs.
     inconclusive: BTreeSet<String>,
+    /// Specs that passed in a process whose exit status says nothing about `TestMain`.
+    passed_unchecked: BTreeSet<String>,
+    may_fail_in_test_main: bool,
 }
 
 impl SpecsToRerun {
@@ -61,6 +65,24 @@ impl SpecsToRerun {
                 _ => continue,
             };
             list.insert(test.name.clone());
+        }
+        let process = |attempt: &Attempt| attempt.span.map(|span| (attempt.session, span.process));
+        let failed = earlier.tests.iter().filter(|test| is_spec(test) && test.has_failed());
+        let failed = BTreeSet::from_iter(failed.flat_map(|test| &test.attempts).map(process));
+        let is_unknown = earlier.has_lost_processes || failed.contains(&None);
+        let passed =
+            earlier.specs().filter(|test| is_spec(test) && test.outcome.failed() == Some(false));
+        let unchecked = passed.filter(|test| {
+            is_unknown || test.attempts.iter().any(|attempt| failed.contains(&process(attempt)))
+        });
+        self.passed_unchecked.extend(unchecked.map(|test| test.name.clone()));
+        self.may_fail_in_test_main |= earlier.may_fail_in_test_main;
+    }
+
+    /// Adds the passed specs that may have made `TestMain` fail, if the suite has one that can.
+    fn check_test_main(&mut self, may_fail: bool) {
+        if may_fail {
+            self.inconclusive.append(&mut self.passed_unchecked);
         }
     }
 
@@ -97,6 +119,7 @@ impl Rerun {
                 .iter()
                 .filter(|previous| previous.name == target.name)
                 .for_each(|previous| to_rerun.add(previous));
+            to_rerun.check_test_main(to_rerun.may_fail_in_test_main);
             matching.as_ref().map_or(!to_rerun.is_empty(), |matching| {
                 matching.iter().any(|spec| to_rerun.failed.contains(spec.text()))
             })
@@ -124,6 +147,10 @@ impl Rerun {
             if name_filter.is_some() {
                 to_rerun.inconclusive.clear();
             }
+            if name_filter.is_some() || user_focus.is_some() {
+                to_rerun.passed_unchecked.clear();
+            }
+            to_rerun.check_test_main(to_rerun.may_fail_in_test_main);
         }
         let run = earlier.id;
         if targets.values().all(|to_rerun| to_rerun.failed.is_empty()) {
@@ -190,7 +217,7 @@ impl Rerun {
         self.apply_name_filter(&BTreeMap::new())?;
         let mut expected = BTreeMap::new();
         for target in &mut spec.targets {
-            let SpecsToRerun { failed, inconclusive } = &self.targets[&target.name];
+            let SpecsToRerun { failed, inconclusive, .. } = &self.targets[&target.name];
             let names = failed | inconclusive;
             target.suite.focus = names.iter().map(|name| focus_regex(name)).collect();
             expected.insert(target.name.clone(), names);
@@ -219,6 +246,9 @@ impl Rerun {
         let mut expected = BTreeMap::new();
         for target in &mut spec.targets {
             let (suite, list) = &suites[&target.name];
+            if let Some(to_rerun) = self.targets.get_mut(&target.name) {
+                to_rerun.check_test_main(suite.may_fail_in_test_main == Some(true));
+            }
             let specs =
                 list.with_inseparable_specs(self.find_specs(&target.name, suite, list, notices));
             let specs = specs.into_iter().filter(|index| suite.specs[*index].is_selected());
@@ -232,7 +262,7 @@ impl Rerun {
             let extra_count = texts.len().saturating_sub(self.targets[&target.name].failed.len());
             if extra_count > 0 {
                 notices.info(format_args!(
-                    "{}: with {} that had no result, or that an Ordered container or a failure outside of specs needs",
+                    "{}: with {} that had no result, or that an Ordered container, a TestMain, or a failure outside of specs needs",
                     target.name,
                     count(extra_count, "further spec")
                 ));

@@ -1,6 +1,7 @@
 //! Triage, the last steps of a run: classifies its failures as known, flaky, or consistent, which may include retrying
 //! failed specs. The reports are written first, so they survive if the job is killed.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use multibeam_model::record::RunRecord;
@@ -8,7 +9,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_reader::RunResults;
 use multibeam_run_dir::{FinishingStep, RunDirOwner};
 use multibeam_run_format::problem::{Problem, ProblemKind};
-use multibeam_run_format::triage::UncheckedSkips;
+use multibeam_run_format::triage::{Triage, UncheckedSkips};
 use multibeam_run_format::{Conclusion, RunJson};
 use multibeam_runs::checksums::clear_checksums_and_error_marker;
 use multibeam_runs::conclusion::update_triage_file;
@@ -35,8 +36,8 @@ use super::{masked_failures, service_retries};
 use crate::engine::embedded::StartKind;
 
 /// Compares the results with the known failures, and writes `triage.json`, which helps decide whether the CI job
-/// passes. If the job would pass despite a known failure or an earlier stop, first reruns some specs to check that
-/// neither hid a failure of Go's `TestMain`. If that check is interrupted, the run counts as stopped.
+/// passes. If a target would pass despite a known failure, an earlier stop, or a lost process, first reruns some specs
+/// to check that none hid a failure of Go's `TestMain`. If that check is interrupted, the run counts as stopped.
 pub(super) async fn classify_failures(
     run: &ResolvedRun,
     ended: &mut EndedRun,
@@ -66,15 +67,22 @@ pub(super) async fn classify_failures(
         if spec.pods.is_none() {
             masked_failures::retain_if_test_main_can_fail(&mut triage.test_main_unchecked, &spec)
                 .await;
-            let conclusion = Conclusion::new(&results.summary, triage.clone());
-            let is_resumed = conclusion.has_passed() && !results.summary.resumed.is_empty();
-            if !triage.test_main_unchecked.is_empty()
-                && (is_resumed || conclusion.has_only_known_failures())
-            {
+            let if_checked = Triage { test_main_unchecked: BTreeSet::new(), ..triage.clone() };
+            let if_checked = Conclusion::new(&results.summary, if_checked);
+            // The gate judges each target by itself, so the failures of others do not matter.
+            let may_pass = |target: &String| {
+                if_checked
+                    .triage()
+                    .problems
+                    .iter()
+                    .all(|problem| !problem.target.is_empty() && problem.target != *target)
+            };
+            let targets = BTreeSet::from_iter(triage.test_main_unchecked.extract_if(.., may_pass));
+            if !targets.is_empty() {
                 let follow_up = FollowUpRun::new(spec, &results, control, &run.notices)?;
-                let targets = std::mem::take(&mut triage.test_main_unchecked);
-                triage.problems =
-                    masked_failures::find_failures(follow_up, &targets, &record).await?;
+                triage
+                    .problems
+                    .extend(masked_failures::find_failures(follow_up, &targets, &record).await?);
             }
         }
     }

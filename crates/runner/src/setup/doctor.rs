@@ -352,6 +352,8 @@ async fn run_cluster_pod_checks(
     };
     let nodes = &diagnosis.facts.usable_nodes;
     let pull_result = check_image_pulls(cluster, nodes, &checks.images, settings, stop()).await?;
+    // Without nodes or images, nothing would be tried.
+    diagnosis.has_gap |= nodes.is_empty() || checks.images.is_empty() && checks.probe.is_none();
     diagnosis.add_findings(pull_result.findings());
     warn_of_leftover(pull_result.left.as_deref());
     report.unpulled = pull_result.failed;
@@ -392,6 +394,7 @@ async fn run_cluster_pod_checks(
         findings.splice(..0, deadline_extension.suspected_findings());
     }
     diagnosis.add_findings(findings);
+    diagnosis.has_gap |= network_result.is_undecided() || feature_result.is_undecided;
     let remaining = if capacity.is_scarce {
         NAMESPACE_DELETION_TIMEOUT
     } else {

@@ -52,6 +52,7 @@ fn add_to_store(
     for (cluster, schedule) in schedules_by_cluster(run_results)? {
         let import_name = format!("{run}/{cluster}");
         let mut log = AuditLogSet {
+            has_default_name: false,
             paths: vec![sources.log_path(&run_results.directory, &cluster)],
             run: import_name,
             release: None,

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_files::{OutputDir, WalkError, walk};
 use multibeam_reader::RunResults;
+use multibeam_reader::exported::{ExportRecord, FILE_NAME, SONOBUOY_DIR};
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_run_format::export::ExportMetadata;
 use multibeam_run_format::export::sonobuoy::{
@@ -33,11 +34,12 @@ const JOURNAL_PLUGIN: &str = "systemd-logs";
 pub fn sonobuoy_archive(
     results: &RunResults,
     target: &TargetJson,
-    metadata: &ExportMetadata,
+    record: Option<&ExportRecord>,
     journals_as_plugin: bool,
     output_dir: &Path,
 ) -> Result<PathBuf, Error> {
     results.verify_checksums(|_| true)?;
+    let metadata = &ExportMetadata::of_any(&results.summary, target);
     let open = |name| results.open_target_file(target, name);
     let suite_files = match target.suite {
         Some(_) => Some((open(REPORT_JSON)?, open(E2E_LOG)?, open(JUNIT)?)),
@@ -57,7 +59,9 @@ pub fn sonobuoy_archive(
         journals_as_plugin && !user_plugin_names.iter().any(|name| name == JOURNAL_PLUGIN)
     });
     let journals = journals.map(snapshots::node_journals).unwrap_or_default();
-    let mut all_plugin_names = Vec::from_iter(suite_files.is_some().then_some(E2E_PLUGIN));
+    let is_empty = suite_files.is_none() && plugins.is_empty();
+    let mut all_plugin_names =
+        Vec::from_iter((suite_files.is_some() || is_empty).then_some(E2E_PLUGIN));
     all_plugin_names.extend(user_plugin_names.iter().map(String::as_str));
     all_plugin_names.extend((!journals.is_empty()).then_some(JOURNAL_PLUGIN));
 
@@ -80,6 +84,21 @@ pub fn sonobuoy_archive(
                 log: ArchiveInput { name: E2E_LOG, bytes: log_bytes, content: &mut log },
                 junit: ArchiveInput { name: JUNIT, bytes: junit_bytes, content: &mut junit },
             })?;
+        }
+        if is_empty {
+            tarball.add_plugin_definition(
+                E2E_PLUGIN,
+                "Job",
+                "junit",
+                json!({"name": E2E_PLUGIN}),
+            )?;
+            tarball.add_plugin_results(
+                E2E_PLUGIN,
+                vec![SonobuoyItem::new("the run is incomplete", "failed")],
+            )?;
+        }
+        if let Some(record) = record {
+            tarball.archive.add_json(&format!("{SONOBUOY_DIR}/{FILE_NAME}"), record)?;
         }
         for (name, plugin) in user_plugin_names.iter().zip(&plugins) {
             add_plugin(&mut tarball, &directory, name, plugin)?;

@@ -9,7 +9,7 @@ use multibeam_grid::stored::ResultsCache;
 use multibeam_grid::{ColumnCopier, Results};
 use multibeam_proto::aggregator::v1::{RunRow, RunState, Verdict};
 use multibeam_proto::coordinator::v1::ListRunsRequest;
-use multibeam_reader::{Run, own, recorded};
+use multibeam_reader::{IncompleteReason, Run, TargetRunStatus, own, recorded};
 use multibeam_run_format::triage::Triage;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
@@ -22,6 +22,7 @@ use crate::files::fetch_findings;
 use crate::grpc::served::RunClient;
 use crate::read::send_reader_warnings;
 use crate::request::RunRequest;
+use crate::triage::classify::may_mask_test_main_failure;
 
 /// Reads all runs of a coordinator. Finished runs are fetched once, and then read from the cache directory.
 ///
@@ -81,8 +82,8 @@ async fn cache_key(client: &RunClient, row: &RunRow) -> Result<Option<String>, F
     Ok(summary.ended.map(|_| format!("{run_key} {}", summary.resumed.len())))
 }
 
-/// Reads the targets of a run that have ended from its coordinator. The error says why the run lacks its expected
-/// results, its context, or its evidence. These pass through the empty directory `scratch`.
+/// Reads the targets of a run that have ended from its coordinator. The error says why the run lacks its context
+/// or its evidence, or its expected results, without which it is incomplete. These pass through the empty directory `scratch`.
 ///
 /// # Errors
 /// When its summary or a report cannot be fetched.
@@ -98,18 +99,31 @@ pub async fn fetch_run(
     let failing = Vec::from_iter(
         reports.iter().map(|report| report.as_ref().is_ok_and(TargetReport::has_failure)),
     );
-    let expected = async {
-        fetch_findings(client, &summary, &failing, scratch).await?;
-        Ok(RunRequest::fetch(client).await?.and_then(|request| request.expected_results()))
-    };
-    let expected = expected.await;
+    let findings = fetch_findings(client, &summary, &failing, scratch).await;
     let mut run = own::assemble(&summary, reports, scratch, scratch);
-    if let Ok(Some(expected)) = &expected
-        && !summary.is_rerun_or_repeat()
-    {
-        recorded::apply_metadata(&mut run, expected, &summary, Triage::default());
+    let expected = match RunRequest::fetch(client).await {
+        Ok(request) => request.and_then(|request| request.expected_results()),
+        Err(error) => {
+            let unreadable = TargetRunStatus::Incomplete(IncompleteReason::Unreadable);
+            run.targets.iter_mut().for_each(|target| target.end = unreadable.clone());
+            return Ok((run, Some(error)));
+        }
+    };
+    if let Some(expected) = expected.filter(|_| !summary.is_rerun_or_repeat()) {
+        // Services never check a `TestMain`.
+        let unchecked = summary
+            .targets
+            .iter()
+            .filter(|target| may_mask_test_main_failure(&summary, target, true));
+        let test_main_unchecked = unchecked.map(|target| target.name.clone()).collect();
+        recorded::apply_metadata(
+            &mut run,
+            &expected,
+            &summary,
+            Triage { test_main_unchecked, ..Triage::default() },
+        );
     }
-    Ok((run, expected.err()))
+    Ok((run, findings.err()))
 }
 
 /// `None` if the service has deleted the run since it was listed.

@@ -98,13 +98,13 @@ pub fn triage_results(
         triage.known_failures = Some(comparison);
     }
     let has_known_failures = criteria.known_failures_text.is_some();
-    triage.test_main_unchecked = non_kubernetes_target_names(results, |target| {
+    triage.test_main_unchecked = targets_with_test_main(results, |target| {
         may_mask_test_main_failure(&results.summary, target, has_known_failures)
     })?;
     Ok(triage)
 }
 
-/// Whether the CI job could pass although the suite's `TestMain` failed. A `TestMain` failure shows only in the exit
+/// Whether a target could pass although the suite's `TestMain` failed. A `TestMain` failure shows only in the exit
 /// status of a suite process. That status is not informative if a spec failed, a spec attempt was lost, or the run was
 /// resumed.
 pub(crate) fn may_mask_test_main_failure(
@@ -112,24 +112,29 @@ pub(crate) fn may_mask_test_main_failure(
     target: &TargetJson,
     has_known_failures: bool,
 ) -> bool {
-    let may_pass = run.verdict == Some(Verdict::Passed)
-        || has_known_failures && run.verdict == Some(Verdict::Failed);
+    let may_pass = matches!(run.verdict, Some(Verdict::Passed | Verdict::Failed))
+        && (has_known_failures || target.verdict == Some(Verdict::Passed));
     let exit_status_is_reliable =
         run.resumed.is_empty() && target.lost_attempts.is_empty() && target.failures.is_empty();
     may_pass && !exit_status_is_reliable
 }
 
-/// The names of the targets that `include` accepts. Targets that run Kubernetes' own suite are omitted, because its
-/// `TestMain` checks nothing.
-pub fn non_kubernetes_target_names(
+/// The names of the targets that `include` accepts. Those whose `TestMain` cannot fail are omitted. For a run that
+/// does not say so, only Kubernetes' own suite is known to be one.
+pub fn targets_with_test_main(
     results: &RunResults,
     include: impl Fn(&TargetJson) -> bool,
 ) -> Result<BTreeSet<String>, Error> {
     let mut names = BTreeSet::new();
-    for target in
-        results.summary.targets.iter().filter(|target| target.suite.is_some() && include(target))
-    {
-        if TargetSpecReport::read(results, target)?.suite.suite_description != KUBERNETES_SUITE {
+    for target in results.summary.targets.iter().filter(|target| include(target)) {
+        let Some(suite) = &target.suite else { continue };
+        let may_fail = match suite.may_fail_in_test_main {
+            Some(may_fail) => may_fail,
+            None => {
+                TargetSpecReport::read(results, target)?.suite.suite_description != KUBERNETES_SUITE
+            }
+        };
+        if may_fail {
             names.insert(results.summary.target_round(target).target.to_owned());
         }
     }

@@ -196,7 +196,8 @@ impl MergedSummary {
         }
     }
 
-    fn mark_incomplete(&mut self, problem: String) -> String {
+    /// Marks the run as incomplete for this problem, and returns it.
+    pub fn mark_incomplete(&mut self, problem: String) -> String {
         self.run.not_certifiable.push(Remark::new(&problem));
         self.run.notes.push(Remark::new(&problem));
         self.run.verdict = self.run.verdict.max(Some(Verdict::Incomplete));

@@ -273,7 +273,7 @@ pub(super) fn ensure_archive(results: &RunResults) -> Result<(PathBuf, String), 
             .internal_dir()
             .join(NO_SYSTEMD_LOGS_MARKER)
             .exists();
-        sonobuoy_archive(results, target, &metadata, has_journals, &directory)?;
+        sonobuoy_archive(results, target, None, has_journals, &directory)?;
     }
     let started = jiff::Timestamp::from_second(metadata.started).unwrap_or_default();
     let uuid = multibeam_run_format::export::sonobuoy::uuid(&metadata);

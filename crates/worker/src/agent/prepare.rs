@@ -241,7 +241,7 @@ async fn build_target(
 
 /// The digest of the catalog (the list of discovered specs), which must be equal on all workers of a target. It omits
 /// paths, which may differ between hosts. To match the digest that older workers compute, it hashes the unredacted
-/// `arguments`, and omits the required tests, as well as the settings and the seed that the suite sets in its own code.
+/// `arguments`, and omits the required tests, the `TestMain`, and the settings and the seed that the suite sets in its own code.
 fn catalog_digest(catalog: &Catalog, arguments: Vec<String>) -> String {
     let comparable = Catalog {
         arguments,
@@ -249,6 +249,7 @@ fn catalog_digest(catalog: &Catalog, arguments: Vec<String>) -> String {
         required_tests: Vec::new(),
         own_settings: Vec::new(),
         own_seed: None,
+        may_fail_in_test_main: None,
         ..catalog.clone()
     };
     hex::encode(Sha256::digest(comparable.to_json()))

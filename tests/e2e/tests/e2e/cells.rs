@@ -41,7 +41,7 @@ fn slow_each_cell_is_a_job_with_its_own_skips_and_the_file_says_which_are_missin
     let selected =
         ["v4", "v6"].map(|name| suite.results().target(name)["specs"]["selected"].clone());
     assert_eq!(selected, [1, 2]);
-    let output = suite.output("grid --gate --strict", 0);
+    let output = suite.output("grid --gate", 0);
     assert_has(
         &output,
         &["v4 also skips\n    IPv6|dual: only v4", "v6 also skips\n    dual: only v6"],
@@ -51,7 +51,7 @@ fn slow_each_cell_is_a_job_with_its_own_skips_and_the_file_says_which_are_missin
     write("dual|routes");
     suite.output("run -f run.yaml --target v6", 0);
     let expected = ["1 spec has stopped running in v6", "filtered out: only v6 (skip dual|routes)"];
-    assert_has(&suite.output("grid --gate --strict", 1), &expected);
+    assert_has(&suite.output("grid --gate", 1), &expected);
 }
 
 #[test]

@@ -119,7 +119,7 @@ impl StoredRunChecker<'_> {
     /// Checks the commands that decide whether a nightly job passes. They also read archives.
     fn check_gate_and_merge(&self) {
         let (summary, results) = (self.expected, &self.results);
-        let gate = self.run_command(&format!("grid {results} --gate --strict"));
+        let gate = self.run_command(&format!("grid {results} --gate"));
         // A single failure is not yet consistent.
         let expected = if summary.exit_status() == 2 { 2 } else { 0 };
         assert_eq!(gate.code(), expected, "{gate:?}");

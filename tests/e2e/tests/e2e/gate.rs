@@ -6,7 +6,7 @@ use crate::nightly_runs::assert_has;
 use crate::support::generated::{GeneratedSuite, it, marked};
 use crate::support::matrix::{FIRST_ORDERED, NightlyRun};
 
-const STRICT: &str = "grid history --gate --strict";
+const GATE: &str = "grid history --gate";
 
 fn history(nights: &[NightlyRun]) -> GeneratedSuite {
     let suite = GeneratedSuite::new(&[]);
@@ -16,10 +16,10 @@ fn history(nights: &[NightlyRun]) -> GeneratedSuite {
     suite
 }
 
-/// Checks that all outputs of the strict gate have its verdict, and all but the badge this text.
+/// Checks that all outputs of the gate have its verdict, and all but the badge this text.
 #[track_caller]
 fn assert_gate(suite: &GeneratedSuite, status: usize, text: &str) {
-    let output = |flags| suite.output(&format!("{STRICT} {flags}"), status as i32);
+    let output = |flags| suite.output(&format!("{GATE} {flags}"), status as i32);
     let terminal = output("--html grid.html --junit gate.xml --badge badge.svg");
     let (json, junit, html) = (output("--json"), suite.read("gate.xml"), suite.read("grid.html"));
     for rendered in [&terminal, &output("--markdown"), &json, &junit, &html] {
@@ -44,13 +44,13 @@ fn slow_a_nightly_run_without_the_results_of_a_cell_is_inconclusive() {
     let suite =
         history(&[NightlyRun::from_letters(&["P", "P"]), NightlyRun::from_letters(&["P", ""])]);
     assert_gate(&suite, 2, "has no results for this target");
-    suite.output(&format!("{STRICT} --target iptables"), 0);
+    suite.output(&format!("{GATE} --target iptables"), 0);
     suite.output("run -f run.yaml --target ipvs --shard 1/2 --results history", 0);
-    assert_has(&suite.output(STRICT, 2), &["is only one shard"]);
+    assert_has(&suite.output(GATE, 2), &["is only one shard"]);
     suite.output("run -f run.yaml --target ipvs --results history", 0);
     assert_gate(&suite, 0, "ipvs");
-    suite.output("grid artifacts --gate --strict", 2);
-    suite.output("grid artifacts --gate --strict --target iptables", 0);
+    suite.output("grid artifacts --gate", 2);
+    suite.output("grid artifacts --gate --target iptables", 0);
 }
 
 #[test]
@@ -70,11 +70,11 @@ fn slow_a_killed_run_is_inconclusive_until_it_is_resumed() {
     assert_gate(&suite, 2, "was killed");
     suite.unpause();
     suite.output("run --resume --results history", 0);
-    suite.output(STRICT, 0);
+    suite.output(GATE, 0);
 }
 
 #[test]
-fn slow_losing_most_specs_fails_a_strict_gate_at_once() {
+fn slow_losing_most_specs_fails_the_gate_at_once() {
     for (letters, status, text) in
         [("PPf", 1, "filtered out"), ("PP-", 1, "removed with most"), ("P--P", 0, "iptables")]
     {
@@ -92,7 +92,7 @@ fn slow_a_spec_with_a_build_number_stays_the_same_spec() {
     let suite = history(&[101, 102, 103].map(|build| night(build, "FP")));
     assert_gate(&suite, 1, "dev.103");
     night(104, "P").run(&suite);
-    suite.output(STRICT, 0);
+    suite.output(GATE, 0);
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn slow_the_known_failures_of_the_run_file_hold_for_merge_and_gate() {
     );
     assert_gate(&suite, 0, "known");
     suite.scratch.write("none", "");
-    suite.output(&format!("{STRICT} --notes none"), 2);
+    suite.output(&format!("{GATE} --notes none"), 2);
     suite.output("merge artifacts -f run.yaml --notes none", 1);
 }
 
@@ -137,7 +137,7 @@ fn slow_a_job_counts_once_however_often_it_is_merged() {
         NightlyRun::from_letters(&["P"]),
         NightlyRun { repeats: 2, ..NightlyRun::from_letters(&["FP"]) },
     ]);
-    assert_has(&suite.output(&format!("{STRICT} artifacts"), 0), &["  ✗✓  new"]);
+    assert_has(&suite.output(&format!("{GATE} artifacts"), 0), &["  ✗✓  new"]);
 }
 
 #[test]
@@ -172,4 +172,12 @@ fn a_label_filter_shows_what_runs_nowhere_and_check_finds_a_skip_of_everything()
         skip(pattern);
         assert_has(&suite.output("check -f run.yaml", 3), &["matches every spec"]);
     }
+}
+
+#[test]
+fn slow_a_merge_expects_every_cell_that_its_jobs_list() {
+    let suite = history(&[NightlyRun::from_letters(&["P", ""])]);
+    assert_has(&suite.output("merge artifacts --results all", 2), &["ipvs", "add --targets 1"]);
+    assert_has(&suite.output("grid all --gate", 2), &["ipvs"]);
+    suite.output("merge artifacts --targets 1 --results part", 0);
 }

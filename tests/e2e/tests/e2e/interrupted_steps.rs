@@ -132,6 +132,6 @@ fn slow_a_known_failure_that_hangs_in_its_clean_up_is_not_excused() {
     });
     suite.scratch.write("known.txt", "known keeps its data\n");
     suite.output("run -f run.yaml --notes known.txt", 1);
-    let gate = suite.start("grid results --gate --strict").wait();
+    let gate = suite.start("grid results --gate").wait();
     assert_ne!(gate.code(), 0, "{gate:?}");
 }

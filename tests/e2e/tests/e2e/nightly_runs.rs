@@ -10,7 +10,7 @@ use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Lab, shaped, target};
 
 const RUN: &str = "run --suite ./s.test --processes 1";
-const STRICT_GATE: &str = "grid --gate --strict";
+const GATE: &str = "grid --gate";
 
 /// Twenty specs. `sessions` lists the behavior of one spec in successive runs, and `routes` that of eighteen others.
 fn suite(sessions: &[&str], routes: &[&str]) -> GeneratedSuite {
@@ -40,7 +40,7 @@ fn json_of(suite: &GeneratedSuite, line: &str, status: i32) -> Value {
 fn slow_specs_that_start_skipping_themselves_are_named_with_their_reason() {
     let suite = suite(&["pass"], &["pass", "skip"]);
     assert!(!suite.output(RUN, 0).contains("skipped themselves"));
-    suite.output(STRICT_GATE, 0);
+    suite.output(GATE, 0);
     assert_has(
         &suite.output(RUN, 0),
         &["skipped themselves:\n  18 specs: node ", " skips (or similar)"],
@@ -52,7 +52,7 @@ fn slow_specs_that_start_skipping_themselves_are_named_with_their_reason() {
     let expected =
         ["18 specs have stopped running in ", &format!("ince {second}, skipped themselves: node ")];
     assert_has(&suite.output("grid --gate", 0), &expected);
-    assert_has(&suite.output(&format!("{STRICT_GATE} --html grid.html"), 1), &expected);
+    assert_has(&suite.output(&format!("{GATE} --html grid.html"), 1), &expected);
     assert_has(&suite.read("grid.html"), &expected);
     assert_has(
         &suite.output(&format!("compare {third} --earlier {second} --earlier {first}"), 0),
@@ -64,20 +64,20 @@ fn slow_specs_that_start_skipping_themselves_are_named_with_their_reason() {
     );
 
     suite.scratch.write("notes", "known way 1\n");
-    let stopped = &json_of(&suite, &format!("{STRICT_GATE} --notes notes --json"), 1)["stopped"];
+    let stopped = &json_of(&suite, &format!("{GATE} --notes notes --json"), 1)["stopped"];
     assert_eq!((&stopped[0]["lastRun"], &stopped[0]["note"]), (&json!(first), &Value::Null));
     assert_eq!([0, 1].map(|index| stopped[index]["specs"].as_array().unwrap().len()), [8, 10]);
     suite.scratch.write("notes", "# one node\nknown routes between nodes\n");
-    assert_has(&suite.output(&format!("{STRICT_GATE} --notes notes"), 0), &["known: one node"]);
+    assert_has(&suite.output(&format!("{GATE} --notes notes"), 0), &["known: one node"]);
     suite.output("grid --strict", 3);
 }
 
 #[test]
-fn slow_a_skip_filter_fails_the_strict_gate_but_a_focused_rerun_does_not() {
+fn slow_a_skip_filter_fails_the_gate_but_a_focused_rerun_does_not() {
     let suite = suite(&["pass"], &["pass"]);
     suite.output(RUN, 0);
     suite.output(&format!("{RUN} --focus starts"), 0);
-    assert_has(&suite.output(STRICT_GATE, 0), &["is treated as a rerun"]);
+    assert_has(&suite.output(GATE, 0), &["is treated as a rerun"]);
 
     let printed = suite.output(&format!("{RUN} --skip 'nodes|no such spec'"), 0);
     assert_has(
@@ -86,14 +86,14 @@ fn slow_a_skip_filter_fails_the_strict_gate_but_a_focused_rerun_does_not() {
     );
     assert_eq!(printed.matches("matches no spec").count(), 1, "{printed}");
     assert_has(
-        &suite.output(STRICT_GATE, 1),
+        &suite.output(GATE, 1),
         &["18 specs have stopped running", "filtered out: skip nodes"],
     );
 
     // JUnit files list the specs that were left out too.
     suite.output(&format!("export --format prow --to prow {}", run_ids(&suite)[0]), 0);
     suite.output("export --format prow --to prow", 0);
-    let stopped = &json_of(&suite, &format!("{STRICT_GATE} prow --json"), 1)["stopped"][0];
+    let stopped = &json_of(&suite, &format!("{GATE} prow --json"), 1)["stopped"][0];
     assert_eq!(
         (&stopped["why"], stopped["specs"].as_array().unwrap().len()),
         (&json!("filtered"), 18)
@@ -101,18 +101,17 @@ fn slow_a_skip_filter_fails_the_strict_gate_but_a_focused_rerun_does_not() {
 }
 
 #[test]
-fn slow_an_old_failure_fails_the_strict_gate_and_is_not_fixed_by_leaving_it_out() {
+fn slow_an_old_failure_fails_the_gate_and_is_not_fixed_by_leaving_it_out() {
     let suite = suite(&["fail"], &["pass"]);
     for _ in 0..3 {
         suite.output(RUN, 1);
     }
-    suite.output("grid --gate", 0);
-    assert_has(&suite.output(STRICT_GATE, 1), &["1 test has failed since the first run"]);
+    assert_has(&suite.output(GATE, 1), &["1 test has failed since the first run"]);
     suite.scratch.write("notes", "known keeps sessions");
-    suite.output(&format!("{STRICT_GATE} --notes notes"), 0);
+    suite.output(&format!("{GATE} --notes notes"), 0);
 
     suite.output(&format!("{RUN} --skip sessions"), 0);
-    let output = suite.output(STRICT_GATE, 1);
+    let output = suite.output(GATE, 1);
     assert_has(&output, &["1 spec has stopped running", "(failed 3 times before) keeps sessions"]);
     assert!(!output.contains("fixed"), "{output}");
 
@@ -129,7 +128,7 @@ fn slow_an_old_failure_fails_the_strict_gate_and_is_not_fixed_by_leaving_it_out(
     // The binary is the same, so its list of specs would come from the cache.
     fs::remove_dir_all(suite.scratch.path().join("cache")).unwrap();
     suite.output(RUN, 0);
-    let output = suite.output(STRICT_GATE, 0);
+    let output = suite.output(GATE, 0);
     assert!(
         output.contains("1 spec was removed from the suite") && !output.contains("fixed"),
         "{output}"

@@ -13,7 +13,7 @@ use crate::support::matrix::NightlyRun;
 use crate::support::processes::wait_for_suites_to_exit;
 use crate::support::storage::Storage;
 
-const STRICT_GATE: &str = "grid history --gate --strict";
+const GATE: &str = "grid history --gate";
 
 /// A matrix of the cells `ceph` and `nfs`.
 fn matrix() -> GeneratedSuite {
@@ -67,7 +67,7 @@ fn a_run_that_cannot_start_blocks_the_gate_but_is_skipped_by_other_commands() {
     set_behavior(&suite, "exit=2", "pass");
     suite.output("run -f run.yaml --results history", 3);
     let failed = newest_run_id(&suite, "history");
-    assert_has(&suite.output(STRICT_GATE, 2), &[&format!("run {failed} did not start: ")]);
+    assert_has(&suite.output(GATE, 2), &[&format!("run {failed} did not start: ")]);
     assert_eq!(state_and_verdict(&suite, "history"), json!(["ended", "incomplete"]));
     let status = suite.output("status --results history", 0);
     assert_has(&status, &[&passed, &format!("run {failed} is passed over")]);
@@ -80,7 +80,7 @@ fn a_run_that_cannot_start_blocks_the_gate_but_is_skipped_by_other_commands() {
     assert_has(&suite.read("job.md"), &["The run is incomplete (not started)"]);
     set_behavior(&suite, "", "pass");
     suite.output("run -f run.yaml --results history", 0);
-    suite.output(STRICT_GATE, 0);
+    suite.output(GATE, 0);
 }
 
 #[test]
@@ -96,8 +96,8 @@ fn a_missing_file_is_recorded_and_a_mistake_without_targets_is_not() {
         file.set(&["suite", "binary"], "./missing.test")
     });
     suite.output("run -f run.yaml --target nfs --results history", 3);
-    assert_has(&suite.output(STRICT_GATE, 2), &["nfs: run ", "did not start: "]);
-    suite.output(&format!("{STRICT_GATE} --target ceph"), 0);
+    assert_has(&suite.output(GATE, 2), &["nfs: run ", "did not start: "]);
+    suite.output(&format!("{GATE} --target ceph"), 0);
 }
 
 #[test]
@@ -107,14 +107,14 @@ fn slow_without_a_run_file_a_missing_suite_is_recorded_for_the_targets_of_the_pr
     assert!(!suite.scratch.path().join("history").exists());
     suite.output(&format!("{run} ./s.test"), 0);
     suite.output(&format!("{run} ./s.test --mode quick --focus mounts"), 3);
-    suite.output(STRICT_GATE, 0);
+    suite.output(GATE, 0);
     suite.output(&format!("{run} ./missing.test"), 3);
-    assert_has(&suite.output(STRICT_GATE, 2), &["did not start: expected a suite binary"]);
+    assert_has(&suite.output(GATE, 2), &["did not start: expected a suite binary"]);
     // A typing error is not booked on a job that is neither the same nor the last.
     suite.output(&format!("{run} ./s.test"), 0);
     suite.output("run -f run.yaml --results history", 0);
     suite.output(&format!("{run} ./typo.test"), 3);
-    suite.output(STRICT_GATE, 0);
+    suite.output(GATE, 0);
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn slow_a_failed_start_is_recorded_for_its_own_job() {
         suite.output(&jobs[0], 3);
         suite.output(&jobs[1], 0);
         let target = names[0].strip_prefix("--name ").unwrap_or("ceph");
-        assert_has(&suite.output(STRICT_GATE, 2), &[&format!("{target}: run "), "did not start"]);
+        assert_has(&suite.output(GATE, 2), &[&format!("{target}: run "), "did not start"]);
     }
 }
 
@@ -264,7 +264,7 @@ fn a_shard_that_did_not_start_is_replaced_by_its_retry() {
     suite.output(&format!("{job} 1/2"), 0);
     assert_has(&suite.output("merge artifacts", 2), &["shard 2/2", "it did not start: "]);
     suite.output(&format!("{job} 2/2"), 0);
-    suite.output("merge artifacts", 0);
+    suite.output("merge artifacts --targets 1", 0);
 }
 
 #[test]
@@ -279,16 +279,16 @@ fn slow_results_of_an_earlier_pipeline_do_not_count_for_a_cell() {
         job(1, "ceph");
         job(1, "nfs");
         suite.output(merge, 0);
-        assert_has(
-            &suite.output(&format!("GITHUB_RUN_ID=2 {merge}"), 0),
-            &["no job has run in this"],
-        );
+        let too_old = suite.output(&format!("GITHUB_RUN_ID=2 {merge}"), 2);
+        assert_has(&too_old, &["from pipeline 1, not from 2", "add --pipeline 1"]);
+        suite.output(GATE, 2);
+        suite.output(&format!("GITHUB_RUN_ID=2 {merge} --pipeline 1"), 0);
         job(2, "ceph");
         assert_has(&suite.output(merge, 2), &["it ran in pipeline 1, not in 2"]);
-        suite.output(STRICT_GATE, 2);
+        suite.output(GATE, 2);
         job(2, "nfs");
         suite.output(merge, 0);
-        suite.output(STRICT_GATE, 0);
+        suite.output(GATE, 0);
     }
 }
 
@@ -300,11 +300,11 @@ fn slow_archived_runs_give_the_same_verdict_as_their_directories() {
     {
         NightlyRun::from_letters(&[letters]).run(&suite);
         archive(&suite, "history", &format!("nights/night-{night}.tar.gz"));
-        let output = suite.output("grid nights --gate --strict", status);
+        let output = suite.output("grid nights --gate", status);
         assert!(!output.contains("history/"), "{output}");
     }
     archive(&suite, "nights", "all/artifact.tar.gz");
-    suite.output("grid all --gate --strict", 1);
+    suite.output("grid all --gate", 1);
 }
 
 #[test]
@@ -313,9 +313,9 @@ fn an_archive_that_cannot_be_read_does_not_pass() {
     NightlyRun::from_letters(&["P"]).run(&suite);
     archive(&suite, "history", "nights/a.tar.gz");
     for (name, content) in [("b.tar.gz", ""), ("b.zip", ""), ("night-2.tar.xz", "packed")] {
-        suite.output("grid nights --gate --strict", 0);
+        suite.output("grid nights --gate", 0);
         let path = suite.scratch.write(&format!("nights/{name}"), content);
-        suite.output("grid nights --gate --strict", 2);
+        suite.output("grid nights --gate", 2);
         fs::remove_file(path).unwrap();
     }
 }
@@ -327,7 +327,7 @@ fn slow_an_archived_run_that_was_killed_is_inconclusive() {
         NightlyRun { is_killed: status == 2, ..NightlyRun::from_letters(&["P"]) }.run(&suite);
         let _ = fs::remove_file(runs_in(&suite, "history")[0].join(".multibeam/control.sock"));
         archive(&suite, "history", &format!("nights/night-{night}.tar.gz"));
-        suite.output("grid nights --gate --strict", status);
+        suite.output("grid nights --gate", status);
     }
 }
 

@@ -1,4 +1,4 @@
-//! A stop or a known failure masks the exit status of `TestMain`. A job detects masked failures, or reports that it
+//! A stop or a known failure masks the exit status of `TestMain`. A job detects masked failures, or exits with 2 if it
 //! cannot.
 
 use std::fs::{self, Permissions};
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::support::generated::{GeneratedSuite, it, marked};
 use crate::support::system::System;
 
-const CANNOT_TELL: &str = "cannot tell whether a TestMain would fail";
+const CANNOT_TELL: &str = "hides the exit status of TestMain";
 
 fn with_known_failure(other_behavior: &str) -> GeneratedSuite {
     let suite = GeneratedSuite::new(&[
@@ -40,7 +40,7 @@ fn slow_a_resume_detects_a_failure_that_the_stop_masked() {
         for line in ["run --resume", "attach", "merge results --results merged"] {
             let printed = suite.output(line, status);
             assert_eq!(
-                printed.contains("specs of its stopped processes run again"),
+                printed.contains("specs of its stopped or lost processes run again"),
                 status == 1,
                 "{printed}"
             );
@@ -82,8 +82,14 @@ fn a_suite_behind_a_script_is_checked_too() {
 fn slow_a_merge_reports_a_job_that_did_not_check_test_main() {
     let suite = with_known_failure("pass");
     suite.output("MULTIBEAM_SHARD=1/1 ginkgo s.test", 1);
-    for line in ["merge results --notes known.txt", "status", "results", "attach"] {
-        let printed = suite.output(&format!("{line} --results merged"), 0);
+    for (line, status) in [
+        ("merge results --notes known.txt", 2),
+        ("status", 0),
+        ("results", 0),
+        ("attach", 2),
+        ("grid --gate", 2),
+    ] {
+        let printed = suite.output(&format!("{line} --results merged"), status);
         assert!(printed.contains(CANNOT_TELL), "{printed}");
     }
     assert!(suite.read(suite.output("report --results merged", 0).trim()).contains(CANNOT_TELL));
@@ -97,14 +103,54 @@ fn slow_on_services_the_status_and_the_files_report_an_unchecked_test_main() {
     let suite = with_known_failure("pass");
     suite.run_file(|file| file.target("t", &["b"]).set(&["notes"], "known.txt"));
     let system = System::start(&suite.scratch);
-    assert!(system.run(&["run", "-f", "run.yaml"]).expect(0).stdout.contains(CANNOT_TELL));
+    for command in [&["run", "-f", "run.yaml"][..], &["grid", "--gate"]] {
+        assert!(system.run(command).expect(2).stdout.contains(CANNOT_TELL));
+    }
     let status = system.status(&suite.results().run());
     let stored: Value = serde_json::from_str(&suite.results().read("triage.json")).unwrap();
-    assert_eq!(status["conclusion"]["passed"], true);
+    assert_eq!(status["conclusion"]["passed"], false);
     for conclusion in [&status["conclusion"], &stored] {
-        assert_eq!(
-            json!([conclusion["notes"]["onlyKnownFailures"], conclusion["testMainUnchecked"]]),
-            json!([true, ["t"]])
-        );
+        assert_eq!(conclusion["problems"], json!([{"kind": "test-main-unchecked", "target": "t"}]));
+    }
+}
+
+#[test]
+fn slow_a_leak_is_found_after_a_lost_process_and_in_a_rerun() {
+    for (behavior, status) in [("leak", 1), ("pass", 0)] {
+        let suite = |accident| {
+            GeneratedSuite::new(&[
+                it("starts a watch", &[behavior]),
+                marked("Serial", it("has an accident", &[accident, "pass"])),
+            ])
+        };
+        let run = "run --suite ./s.test --processes 1";
+        suite("kill").output(run, status);
+
+        let flaky = suite("fail");
+        flaky.output(run, 1);
+        flaky.output(&format!("run --rerun-failed {}", flaky.results().run()), status);
+    }
+}
+
+#[test]
+fn slow_a_flake_in_another_cell_does_not_prevent_the_check() {
+    for (behavior, status) in [("on=a:leak", 2), ("pass", 0)] {
+        for (accident, notes) in [("on=a:fail", "known has an accident"), ("on=a:once=kill", "")] {
+            let suite = GeneratedSuite::new(&[
+                it("starts a watch", &[behavior]),
+                it("flakes", &["on=b:fail"]),
+                marked("Serial", it("has an accident", &[accident])),
+            ]);
+            suite.run_file(|file| file.target("a", &["a"]).target("b", &["b"]));
+            suite.scratch.write("known.txt", notes);
+            suite.output(
+                &format!(
+                    "run -f run.yaml {}",
+                    if notes.is_empty() { "" } else { "--notes known.txt" }
+                ),
+                1,
+            );
+            suite.output("grid --gate", status);
+        }
     }
 }

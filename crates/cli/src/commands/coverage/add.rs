@@ -37,7 +37,12 @@ pub(super) fn run(args: &AddArgs, store_path: &Path) -> Result<Exit, CliError> {
     if let Some(file) = &args.openapi {
         add_openapi(&mut store, args, file)?;
     }
-    let mut log = AuditLogSet { paths: Vec::new(), run: String::new(), release: args.release };
+    let mut log = AuditLogSet {
+        paths: Vec::new(),
+        run: String::new(),
+        has_default_name: args.run.is_none(),
+        release: args.release,
+    };
     let imported = if let Some(address) = args.webhook.listen {
         log.run = args.run.clone().unwrap_or_else(|| "live".to_owned());
         store.enable_wal_mode()?;
@@ -134,6 +139,7 @@ fn add_from_webhook(
             print_message("events are coming in");
         }
         buffer.clear();
+        log.has_default_name = false;
         (log.release, totals.release) = (imported.release, imported.release);
         totals.events += imported.events;
         totals.requests += imported.requests;

@@ -1,5 +1,6 @@
 //! `multibeam coverage gate`: fails if a release added API operations without conformance tests.
 
+use multibeam_model::judgement::{Evidence, Judgement};
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -8,7 +9,7 @@ use multibeam_coverage::answers::{OperationCoverage, gate_failures, new_operatio
 use multibeam_coverage::operations::{all_built_in, parse_operation_names};
 use multibeam_support::files::read_text;
 
-use super::output::{note_missing_data, versioned_json};
+use super::output::{note_if_outdated, versioned_json};
 use crate::args::{GateArgs, GateFormat};
 use crate::error::{CliError, Exit};
 use crate::terminal::{Style, count, print_note, print_text, warn};
@@ -16,15 +17,17 @@ use crate::view::coverage as view;
 
 /// Checks whether the new operations of a release have conformance tests.
 pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, CliError> {
-    let scope = store.resolve_scope(args.release, args.run.as_deref())?;
+    let mut scope = store.resolve_scope(args.release, args.run.as_deref())?;
     store.ensure_new_operations_known(scope.release)?;
-    let scope = note_missing_data(scope, store)?;
-    let run_count = store.all_runs()?.iter().filter(|run| run.release == scope.release).count();
-    if run_count > 1 && scope.run.is_none() {
-        print_note(format_args!(
-            "all {run_count} runs of {} count, also the older ones (hint: --run NAME judges only one)",
-            scope.release
-        ));
+    note_if_outdated(scope.release, store)?;
+    if scope.run.is_none() {
+        let newest = store.newest_run(scope.release)?.ok_or_else(|| {
+            let message = format!("no log of {} was added", scope.release);
+            CliError::new(Judgement::default().into(), message)
+                .hint("`multibeam coverage add LOG` adds one")
+        })?;
+        print_note(format_args!("the newest run is {newest} (hint: --run NAME judges another)"));
+        scope.run = Some(newest);
     }
     let mut coverage = store.coverage(&scope)?;
     if let Some(list) = &args.not_eligible {
@@ -55,7 +58,7 @@ pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, 
         GateFormat::Text => view::gate_text(&gate, style),
         GateFormat::Junit => view::gate_junit(&gate),
     })?;
-    Ok(if passed { Exit::SUCCESS } else { Exit::FAILED })
+    Ok(Judgement::from_iter([if passed { Evidence::Good } else { Evidence::Failure }]).into())
 }
 
 /// Reads operation names from a file, in lower case. Warns about names that exist in no release.

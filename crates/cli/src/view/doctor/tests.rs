@@ -18,6 +18,7 @@ fn sample_reports() -> Vec<ClusterCheckReport> {
             ..ClusterFacts::default()
         },
         suite_flags: vec!["--allowed-not-ready-nodes=1".to_owned()],
+        has_gap: false,
     };
     let cluster = |name: &str, outcome| ClusterCheckReport {
         name: name.to_owned(),

@@ -11,7 +11,7 @@ use super::run;
 use crate::common::multibeam;
 
 /// A JUnit file with these cases: class, name, and whether it passed.
-fn junit(cases: &[(&str, &str, bool)]) -> String {
+pub(super) fn junit(cases: &[(&str, &str, bool)]) -> String {
     let cases = cases.iter().map(|(class, name, passed)| {
         let failure = if *passed { "" } else { "<failure message=\"late\"/>" };
         format!("<testcase classname=\"{class}\" name=\"{name}\">{failure}</testcase>")
@@ -26,7 +26,7 @@ pub(super) fn write(home: &Path, path: &str, content: &str) {
 }
 
 /// Writes a Prow build to `logs/job`.
-fn write_build(home: &Path, number: u32, passed: bool, cases: &[(&str, &str, bool)]) {
+pub(super) fn write_build(home: &Path, number: u32, passed: bool, cases: &[(&str, &str, bool)]) {
     let write =
         |name: &str, content: &str| write(home, &format!("logs/job/{number}/{name}"), content);
     write("started.json", &format!(r#"{{"timestamp":{number}}}"#));
@@ -64,6 +64,22 @@ fn a_build_that_fails_outside_of_its_tests_or_is_damaged_is_inconclusive() {
         let errors = inconclusive("its results cannot be read");
         assert!(errors.starts_with("warning: ") && errors.contains(file), "{errors}");
     }
+}
+
+#[test]
+fn pruning_the_last_good_night_does_not_make_a_regression_pass() {
+    let home = tempfile::tempdir().unwrap();
+    let home = home.path();
+    for night in 1..=5 {
+        write_build(home, night, night == 1, &[("suite", "serves", night == 1)]);
+    }
+    assert_eq!(run(home, &["logs", "--gate"]).0, 1);
+    fs::remove_dir_all(home.join("logs/job/1")).unwrap();
+    assert_eq!(run(home, &["logs", "--gate", "--strict"]).0, 1);
+    let (code, text, _) = run(home, &["logs", "--gate"]);
+    assert_eq!(code, 1);
+    write(home, "known.txt", text.lines().find(|line| line.starts_with("known ")).expect(&text));
+    assert_eq!(run(home, &["logs", "--gate", "--notes", "known.txt"]).0, 0);
 }
 
 #[test]

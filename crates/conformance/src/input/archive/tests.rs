@@ -186,7 +186,7 @@ fn an_archive_is_read_to_its_end_and_its_checksum() {
     let whole = gzip(&plain);
     let is_read = |bytes: &[u8]| {
         let mut ignore = |_: &str, content: &mut dyn Read| drop(io::copy(content, &mut io::sink()));
-        crate::input::visit_archive_files(bytes, "a", &mut ignore).is_ok()
+        crate::input::visit_archive_files(bytes, "a", |_| false, &mut ignore).is_ok()
     };
     assert!(is_read(&zstd) && is_read(&[&first[..], &second].concat()));
     assert!(is_read(&[&whole[..], &[0; 10_240]].concat()), "as BSD's tar writes to a pipe");

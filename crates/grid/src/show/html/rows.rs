@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::digest::TestDigest;
+use multibeam_model::judgement::Evidence;
 use multibeam_reader::message::mask_variable_parts;
 use multibeam_reader::test::title;
 use multibeam_text::message::headline;
@@ -56,7 +57,7 @@ fn target_table(
     let blockers = || report.blockers_for(&series.name);
     let tests_failing_gate =
         BTreeSet::from_iter(blockers().flat_map(|blocker| &blocker.tests).map(String::as_str));
-    let is_inconclusive = blockers().any(|blocker| blocker.verdict == Verdict::Unknown);
+    let is_inconclusive = blockers().any(|blocker| blocker.verdict == Evidence::Gap);
     let kind = |row: &Row<'_>| digests.iter().find(|entry| entry.id() == row.id());
     // Ignore broken runs, in which most tests failed because of the environment. Outcomes greater than `Passed` are
     // failures and retries.

@@ -26,11 +26,14 @@ use crate::source;
 /// The fewest bytes that an attempt, or one of its failures, gets. Those that do not fit are left out.
 const MIN_PART_BYTES: usize = 600;
 
+/// The id of a spec, and the name of a target.
+type SpecInTarget<'a> = ((&'a str, u32), &'a str);
+
 /// Renders the tests of a report, within its size.
 pub(super) struct Details<'a> {
     run: &'a ReportInput,
-    /// How each failing spec did in other targets and earlier runs, by its id and target.
-    comparisons: BTreeMap<((&'a str, u32), &'a str), (&'a FailureGroup, &'a FailingSpec)>,
+    /// How each failing spec did in other targets and earlier runs.
+    comparisons: BTreeMap<SpecInTarget<'a>, (&'a FailureGroup, &'a FailingSpec)>,
     budget: SizeBudget,
     /// The bytes that are left for names.
     name_bytes: usize,

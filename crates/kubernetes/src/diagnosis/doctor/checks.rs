@@ -20,6 +20,9 @@ const MAX_NAMES: usize = 5;
 const STARTUP_SENSITIVE_CHECKS: [&str; 5] =
     ["dns", "api-services", "webhooks", "pending-pods", "system-pods"];
 
+/// The checks that are about pods alone.
+const POD_CHECKS: [&str; 2] = ["pending-pods", "system-pods"];
+
 /// The inputs of the checks, and their findings so far.
 struct ClusterChecker<'a> {
     observed: &'a ObservedCluster,
@@ -53,7 +56,7 @@ pub(super) fn run_all(observed: &ObservedCluster, requirements: &RunRequirements
     checker.check_nodes();
     checker.check_pods();
     checker.report_unreadable();
-    checker.downgrade_startup_errors();
+    let has_gap = checker.downgrade_startup_errors() || observed.failed_read.is_some();
     let mut findings = checker.findings;
     findings.sort_by_key(|finding| finding.severity);
     let usable = nodes.iter().filter(|node| node.is_usable());
@@ -70,7 +73,7 @@ pub(super) fn run_all(observed: &ObservedCluster, requirements: &RunRequirements
         clock_ahead: observed.clock_ahead,
         in_use_by: observed.active_runs.first().cloned(),
     };
-    Diagnosis { findings, facts, suite_flags: startup.suite_flags() }
+    Diagnosis { findings, facts, suite_flags: startup.suite_flags(), has_gap }
 }
 
 impl ClusterChecker<'_> {
@@ -95,9 +98,16 @@ impl ClusterChecker<'_> {
     }
 
     /// A single snapshot cannot tell a starting cluster from a broken one, so errors that startup may explain become
-    /// warnings.
-    fn downgrade_startup_errors(&mut self) {
-        let Some(starting) = self.startup.still_starting(self.observed.time_waited) else { return };
+    /// warnings. Returns whether one of them was about more than pods, which also wait on a cluster that is only busy.
+    fn downgrade_startup_errors(&mut self) -> bool {
+        let Some(starting) = self.startup.still_starting(self.observed.time_waited) else {
+            return false;
+        };
+        let errors = |findings: &[Finding]| {
+            let errors = findings.iter().filter(|finding| finding.severity == Severity::Error);
+            errors.filter(|finding| !POD_CHECKS.contains(&finding.check)).count()
+        };
+        let errors_before = errors(&self.findings);
         let starting_nodes = self.startup.starting_nodes(self.observed.time_waited).len();
         let has_enough_nodes =
             self.startup.usable_node_count() + starting_nodes >= nodes::MIN_NODES;
@@ -121,6 +131,7 @@ impl ClusterChecker<'_> {
                 todo: fix,
             },
         );
+        errors(&self.findings) < errors_before
     }
 
     fn report_unreadable(&mut self) {
@@ -136,7 +147,14 @@ impl ClusterChecker<'_> {
             "some checks were skipped, because these cannot be read: {}",
             abbreviated_list(&unreadable_resources)
         );
-        let fix = format!("use credentials that can read them; the first error is: {first_error}");
+        let fix = match &self.observed.failed_read {
+            Some(error) => {
+                format!("check the API server, and try again; the first error is: {error}")
+            }
+            None => {
+                format!("use credentials that can read them; the first error is: {first_error}")
+            }
+        };
         self.add_finding(
             UNREADABLE_RESOURCES_CHECK,
             Severity::Warning,

@@ -58,6 +58,8 @@ pub(super) struct ObservedCluster {
     pub(super) leftovers: Vec<String>,
     /// The resources that could not be read, each with its error.
     pub(super) read_errors: Vec<(&'static str, String)>,
+    /// The first of those errors that is neither a missing permission nor a missing API.
+    pub(super) failed_read: Option<String>,
 }
 
 /// Reads the nodes, the pods in kube-system, and the server's time.
@@ -311,9 +313,14 @@ impl ObservedCluster {
         resource: &'static str,
         result: Result<T, ClusterError>,
     ) -> Option<T> {
-        result
-            .map_err(|error| self.read_errors.push((resource, message_without_cluster(&error))))
-            .ok()
+        let record = |error: ClusterError| {
+            let message = message_without_cluster(&error);
+            if !error.is_denied_by_policy() && !error.is_not_found() {
+                self.failed_read.get_or_insert_with(|| message.clone());
+            }
+            self.read_errors.push((resource, message));
+        };
+        result.map_err(record).ok()
     }
 }
 

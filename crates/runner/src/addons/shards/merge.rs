@@ -7,7 +7,6 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_durations::{History, Labels, file};
-use multibeam_model::outcome::Verdict;
 use multibeam_reader::{RunResults, own};
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::expected::{ExpectedResults, MatrixScope};
@@ -20,7 +19,7 @@ use multibeam_runs::paste::RunAt;
 use multibeam_runs::report_file::write_matrix_junit;
 use multibeam_runs::run_json::write_run_json;
 use multibeam_runs::triage::classify::{
-    TriageCriteria, non_kubernetes_target_names, requests_certification, triage_results,
+    TriageCriteria, requests_certification, targets_with_test_main, triage_results,
 };
 use multibeam_runs::triage::triage_file;
 use multibeam_runs::{certification, expected_results, page, past, run_directory};
@@ -29,6 +28,8 @@ use multibeam_shards::{FORMAT, MERGED_JSON, MergeRecord};
 use multibeam_support::error::Error;
 use multibeam_support::files::{write_creating_dirs, write_error, write_file, write_json};
 use multibeam_support::notice::Notices;
+use multibeam_text::format_error_chain;
+use multibeam_text::shell::quote_word;
 
 use super::cover_profiles::{COVER_PROFILE_FILE, merge_coverage_profiles};
 use super::find::{MergeInputs, find_merge_inputs};
@@ -49,8 +50,10 @@ pub struct Merge {
     pub paths: Vec<PathBuf>,
     /// The results directory that gets the merged run.
     pub results: PathBuf,
-    /// The expected number of targets.
+    /// The expected number of targets. Without it, all targets of the jobs' run files are expected.
     pub targets: Option<usize>,
+    /// The pipeline in which the jobs must have run. The default is that of the merge itself.
+    pub pipeline: Option<String>,
     /// A durations file to update with the merged run's spec durations. It need not exist.
     pub durations: Option<PathBuf>,
 }
@@ -113,7 +116,7 @@ impl Merge {
         notices: &Notices,
     ) -> Result<Outcome, Error> {
         let known_failures_text = expected_results.known_failures_text.clone();
-        let Merge { paths, results, targets, durations } = self;
+        let Merge { paths, results, durations, .. } = self;
         // Fail on an unusable durations file before anything is written.
         if let Some(path) = durations.as_deref().filter(|path| path.exists()) {
             read_durations(path, notices)?;
@@ -130,13 +133,8 @@ impl Merge {
             return Err(certified_run_with_notes_error());
         }
         let owner = RunDirOwner::unlocked(&staging_dir);
-        let (mut summary, job_triage, warnings) = merge_job_files(
-            &inputs,
-            &directory.name(),
-            *targets,
-            &mut expected_results,
-            &staging_dir,
-        )?;
+        let (mut summary, job_triage, warnings) =
+            merge_job_files(self, &inputs, &directory.name(), &mut expected_results, &staging_dir)?;
         expected_results::write_record(&owner, Some(expected_results))?;
         certification::record_certification_answers(&mut summary, &staging_dir);
         write_run_json(&owner, &summary)?;
@@ -145,12 +143,10 @@ impl Merge {
             triage_results(&merged, &TriageCriteria { known_failures_text, rerun: None }, notices)?;
         (triage.isolated_retries, triage.skips_unchecked) =
             (job_triage.isolated_retries, job_triage.skips_unchecked);
-        if triage.known_failures.is_some() || summary.verdict == Some(Verdict::Passed) {
-            triage.test_main_unchecked = non_kubernetes_target_names(&merged, |target| {
-                job_triage.test_main_unchecked.contains(&target.name)
-            })?;
-            triage.problems.extend(job_triage.problems);
-        }
+        triage.test_main_unchecked = targets_with_test_main(&merged, |target| {
+            job_triage.test_main_unchecked.contains(&target.name)
+        })?;
+        triage.problems.extend(job_triage.problems);
         triage_file::write_triage(&owner, &merged.summary, triage)?;
         let measured_durations =
             import_spec_durations(std::slice::from_ref(&staging_dir), &Labels::new()).history();
@@ -173,20 +169,27 @@ impl Merge {
 /// Writes the files of the merged run. Each merged target consists of parts, one for each job that ran some of its
 /// specs. Returns the run's summary, the combined triage (classification of failures) of the jobs, and warnings.
 fn merge_job_files(
+    merge: &Merge,
     inputs: &MergeInputs,
     id: &str,
-    expected_target_count: Option<usize>,
     expected_results: &mut ExpectedResults,
     run_dir: &Path,
 ) -> Result<(RunJson, Triage, Vec<String>), Error> {
     let invocations: Vec<_> = inputs.job_dirs.iter().map(|job| read_invocation(job)).collect();
     let mut targets = group_into_targets(&inputs.jobs, &invocations);
-    let pipelines = inputs.jobs.iter().zip(&inputs.job_dirs).map(|(job, directory)| {
-        let from_shard =
-            job.record.as_ref().and_then(|expected_results| expected_results.pipeline.clone());
-        from_shard.or_else(|| own::read_expected_results(directory).ok()??.pipeline)
+    let records = inputs.job_dirs.iter().map(|directory| own::read_expected_results(directory));
+    let records = Vec::from_iter(records);
+    let pipelines = inputs.jobs.iter().zip(&records).map(|(job, record)| {
+        let from_shard = job.record.as_ref().and_then(|shard| shard.pipeline.clone());
+        from_shard.or_else(|| record.as_ref().ok()?.as_ref()?.pipeline.clone())
     });
     expected_results.pipeline = drop_earlier_pipelines(&mut targets, &Vec::from_iter(pipelines));
+    let jobs =
+        BTreeSet::from_iter(targets.iter().flat_map(|target| &target.parts).map(|part| part.job));
+    let records = Vec::from_iter(jobs.into_iter().map(|job| &records[job]));
+    let is_told_targets = merge.targets.is_some() || expected_results.run_file.is_some();
+    expected_results
+        .adopt(&Vec::from_iter(records.iter().copied().flatten().flatten()), !is_told_targets);
     let mut summary = MergedSummary::new(id, &targets).ok_or_else(|| {
         let no_run = Error::input("found no run to merge")
             .hint("pass the jobs' results: directories or archives that contain a run.json");
@@ -225,20 +228,37 @@ fn merge_job_files(
         .flat_map(|target| target.repeats.iter().map(|note| format!("{}: {note}", target.name)));
     summary.run.notes.extend(inputs.superseded_failures.iter().map(Remark::new));
     let messages = messages.chain(inputs.superseded_failures.iter().cloned()).chain(read_errors);
-    let mut warnings: Vec<String> =
-        messages
-            .chain(expected_target_count.and_then(|expected_target_count| {
-                summary.check_target_count(expected_target_count)
-            }))
-            .collect();
-    warnings.extend(summary.check_expected_targets(expected_results, &targets));
-    // Results from a different CI pipeline are only a warning, because merging them may be deliberate.
-    if let Some((current_pipeline, job_pipeline)) =
-        expected_results::ci_pipeline_id().zip(expected_results.pipeline.as_ref())
-        && current_pipeline != *job_pipeline
+    let mut warnings = Vec::from_iter(messages);
+    let unread = records.iter().filter_map(|record| record.as_ref().err());
+    warnings.extend(unread.map(|error| summary.mark_incomplete(format_error_chain(error))));
+    warnings.extend(merge.targets.and_then(|count| summary.check_target_count(count)));
+    let hint = if is_told_targets {
+        String::new()
+    } else {
+        format!(
+            " (hint: to merge only a part of the run file on purpose, add --targets {})",
+            targets.len()
+        )
+    };
+    warnings.extend(
+        summary.check_expected_targets(expected_results, &targets).map(|problem| problem + &hint),
+    );
+    if let (Some(pipeline), None) = (&merge.pipeline, &expected_results.pipeline) {
+        warnings
+            .push(summary.mark_incomplete(format!(
+                "no job has recorded that it ran in pipeline {pipeline}"
+            )));
+    }
+    let pipeline = merge.pipeline.clone().or_else(expected_results::ci_pipeline_id);
+    if let Some((pipeline, actual)) = pipeline.zip(expected_results.pipeline.as_ref())
+        && pipeline != *actual
     {
+        let problem = summary.mark_incomplete(format!(
+            "the results are from pipeline {actual}, not from {pipeline}"
+        ));
         warnings.push(format!(
-            "no job has run in this pipeline, {current_pipeline}: the results are from {job_pipeline}"
+            "{problem} (hint: to merge them on purpose, add --pipeline {})",
+            quote_word(actual)
         ));
     }
     let jobs = targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job));

@@ -40,7 +40,7 @@ fn slow_the_gate_and_the_metrics_of_a_name_follow_only_its_runs() {
 
     let mixed = system.run(&["grid", "--gate"]).expect(2).stdout;
     assert!(mixed.contains("`multibeam grid --name NAME` selects one"), "{mixed}");
-    let own = system.run(&["grid", "--gate", "--strict", "--name", "nightly"]).expect(0).stdout;
+    let own = system.run(&["grid", "--gate", "--name", "nightly"]).expect(0).stdout;
     assert!(own.contains("1 of 1"), "{own}");
     let mistyped = system.run(&["grid", "--gate", "--name", "night"]).expect(3).stderr;
     assert!(mistyped.contains("the names are experiment, nightly"), "{mistyped}");

@@ -3,6 +3,7 @@
 mod certification;
 mod clusters;
 mod damage;
+mod evidence;
 mod gate;
 mod ginkgo;
 mod interruptions;

@@ -46,7 +46,8 @@ fn names_with_labels_in_junit_run_again() {
         marked("Label=large", it("is read", &["fail"])),
     ]);
     suite.output("ginkgo --junit-report=junit.xml s.test", 1);
-    suite.output(&format!("{RUN} --rerun-failed junit.xml"), 1);
+    // With --spec, no spec runs for the sake of TestMain.
+    suite.output(&format!("{RUN} --rerun-failed junit.xml --spec is"), 1);
     assert_eq!(suite.runs_of("It").len(), 4 + 3);
 }
 

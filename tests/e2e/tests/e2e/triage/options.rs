@@ -80,9 +80,9 @@ fn slow_a_service_keeps_the_notes_of_a_run() {
     let run = system.run(&["run", "-f", "run.yaml", "--detach"]).expect(0).stdout;
     std::fs::remove_file(notes).unwrap();
     assert_contains(&system.finish(run.trim(), 0).read("index.html"), "Known failures");
-    assert_eq!(system.status(run.trim())["conclusion"]["passed"], true);
+    assert_eq!(system.status(run.trim())["conclusion"]["notes"]["known"][0]["spec"], "ships");
 
     suite.scratch.write("notes", "known ships");
-    let followed = system.run(&["run", "-f", "run.yaml"]).expect(0);
-    assert_contains(&followed.stdout, "cannot tell whether a TestMain would fail");
+    let followed = system.run(&["run", "-f", "run.yaml"]).expect(2);
+    assert_contains(&followed.stdout, "hides the exit status of TestMain");
 }

@@ -107,7 +107,7 @@ fn a_matrix_tells_what_has_stopped_running_and_merges_again() {
         &expected["matrix"],
         &stored.json(&words("list -f files/matrix.yaml --matrix")),
     );
-    run(&stored, "grid nights --gate", 0);
+    run(&stored, "grid nights --gate", 1);
     run(&stored, "grid nights --gate --strict", 1);
     run(&stored, "merge cells -f files/matrix.yaml --results again", 0);
     run(&stored, "merge cells/ipvs -f files/matrix.yaml --results half", 2);

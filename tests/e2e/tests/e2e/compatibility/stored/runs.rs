@@ -251,6 +251,8 @@ fn merged_shards_keep_an_unchecked_test_main() {
     let mut merged = expected["merged"][id(&expected["merged"], "sharded")].clone();
     merged["expected"]["created"] =
         read_json(&again.path().join("expected.json"))["created"].clone();
+    merged["expected"]["runFile"] =
+        json!({"file": "sharded.yaml", "name": "sharded", "targets": ["v1.34"]});
     assert_runs(&stored, "again", &json!({again.run(): merged}));
 }
 

@@ -163,26 +163,17 @@ impl Case {
         }
         let reader =
             self.storages.into_iter().find(|candidate| *candidate == Storage::OfAnotherUser);
-        ["", "--strict"].into_iter().find_map(|flag| {
-            let output = reader
-                .unwrap_or(Storage::AsItIs)
-                .start(&suite, &format!("grid stored --gate {flag} {notes}"))
-                .wait();
-            let expected = model(&nights, !flag.is_empty());
-            (output.code() != expected).then(|| {
-                format!(
-                    "--gate {flag}: expected {expected}, got {}\n{}{}",
-                    output.code(),
-                    output.stdout,
-                    output.stderr
-                )
-            })
+        let reader = reader.unwrap_or(Storage::AsItIs);
+        let output = reader.start(&suite, &format!("grid stored --gate {notes}")).wait();
+        let (expected, actual) = (model(&nights), output.code());
+        (actual != expected).then(|| {
+            format!("expected {expected}, got {actual}\n{}{}", output.stdout, output.stderr)
         })
     }
 }
 
 /// The exit status of the gate, according to the manual.
-fn model(nights: &[NightlyRun], is_strict: bool) -> i32 {
+fn model(nights: &[NightlyRun]) -> i32 {
     let NightlyRun { cells, known_failures: known, .. } = nights.last().unwrap();
     let unlisted_specs = || (0..SPECS.len()).filter(|spec| !known.contains(spec));
     let count =
@@ -225,13 +216,12 @@ fn model(nights: &[NightlyRun], is_strict: bool) -> i32 {
                 .copied()
                 .or(with_results.iter().rposition(|run| run[spec] == b'H').map(|index| index + 1));
             is_new
-                || is_strict
-                    && match newest[spec] {
-                        b'S' | b'f' => !has_run(spec).is_empty(),
-                        b'H' => is_consistent || known.contains(&FIRST_ORDERED) || idle >= Some(3),
-                        b'-' => has_shrunk,
-                        _ => is_consistent,
-                    }
+                || match newest[spec] {
+                    b'S' | b'f' => !has_run(spec).is_empty(),
+                    b'H' => is_consistent || known.contains(&FIRST_ORDERED) || idle >= Some(3),
+                    b'-' => has_shrunk,
+                    _ => is_consistent,
+                }
         };
         unlisted_specs().any(fails_gate)
     };

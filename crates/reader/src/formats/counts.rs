@@ -1,0 +1,119 @@
+//! Reads the JSON reports of Jest and other tools by their counts alone. A report becomes one test.
+
+use crate::trend::is_broken;
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::path::Path;
+
+use multibeam_files::read_at_most;
+use multibeam_model::SpecState;
+use serde_json::value::RawValue;
+
+use crate::cases::FileResults;
+use crate::end::{IncompleteReason, ReportedRunStatus};
+use crate::error::FileError;
+use crate::files::file_name_lossy;
+use crate::limits::MAX_COUNTED_REPORT_BYTES;
+use crate::outcome::Outcome;
+use crate::test::{Test, TestRole};
+
+/// Where the report of a tool has its counts. A path is a list of keys with dots between them.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Tool {
+    name: &'static str,
+    /// Keys at the start of its reports.
+    keys: [&'static str; 3],
+    /// A count that every finished report has. It is zero if no test ran.
+    ran: &'static str,
+    passed: &'static str,
+    /// Numbers and lists that are zero or empty unless something has failed.
+    failed: &'static [&'static str],
+}
+
+const TOOLS: [Tool; 5] = [
+    Tool {
+        name: "Jest or Vitest",
+        keys: ["numFailedTests", "numPassedTests", "numTotalTestSuites"],
+        ran: "numPassedTests",
+        passed: "numPassedTests",
+        failed: &["numFailedTests", "numFailedTestSuites"],
+    },
+    Tool {
+        name: "Mocha",
+        keys: ["stats", "passes", "failures"],
+        ran: "stats.passes",
+        passed: "stats.passes",
+        failed: &["stats.failures"],
+    },
+    Tool {
+        name: "Playwright",
+        keys: ["config", "forbidOnly", "rootDir"],
+        ran: "stats.expected",
+        passed: "stats.expected",
+        failed: &["stats.unexpected", "errors"],
+    },
+    Tool {
+        name: "pytest",
+        keys: ["exitcode", "summary", "collected"],
+        ran: "summary.total",
+        passed: "summary.passed",
+        failed: &["summary.failed", "summary.error", "exitcode"],
+    },
+    Tool {
+        name: "a CTRF reporter",
+        keys: ["results", "tool", "pending"],
+        ran: "results.summary.passed",
+        passed: "results.summary.passed",
+        failed: &["results.summary.failed"],
+    },
+];
+
+/// Identifies the tool that wrote a report, from its start.
+pub(crate) fn detect(head: &str) -> Option<&'static Tool> {
+    let has_key = |key: &&str| head.contains(&format!("\"{key}\":"));
+    TOOLS.iter().find(|tool| head.starts_with('{') && tool.keys.iter().all(has_key))
+}
+
+/// Adds the test that stands for all tests of a report. It is named after the tool, because file names often have a
+/// time in them.
+pub(crate) fn read(
+    tool: &Tool,
+    input: impl Read,
+    path: &Path,
+    content: &mut FileResults,
+) -> Result<(), FileError> {
+    let too_large = FileError::Limit { most: MAX_COUNTED_REPORT_BYTES, what: "bytes" };
+    let bytes = read_at_most(input, MAX_COUNTED_REPORT_BYTES)?.ok_or(too_large)?;
+    let report: &RawValue = serde_json::from_slice(&bytes)?;
+    let failure = tool
+        .failed
+        .iter()
+        .find_map(|key| Some((key, count(report, key).filter(|count| *count > 0)?)));
+    let (failed, passed) =
+        (failure.map_or(0, |(_, count)| count), count(report, tool.passed).unwrap_or(0));
+    if is_broken(failed, failed.saturating_add(passed)) {
+        let reason = format!("most tests of {} failed", tool.name);
+        content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotAllRan(reason)));
+    }
+    let test = |outcome| Test::new(format!("all tests of {}", tool.name), TestRole::Test, outcome);
+    let test = match (failure, count(report, tool.ran)) {
+        (Some((key, count)), _) => test(Outcome::failure(SpecState::Failed))
+            .with_failure(&format!("{} has {key}: {count}", file_name_lossy(path)), None),
+        (None, Some(0)) => test(Outcome::SKIPPED),
+        (None, Some(_)) => test(Outcome::Passed),
+        (None, None) => {
+            content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotUnderstood));
+            return Ok(());
+        }
+    };
+    content.add(test, None)
+}
+
+/// The number at a path, or the length of the list there.
+fn count(report: &RawValue, path: &str) -> Option<usize> {
+    let value = path.split('.').try_fold(report, |object, key| {
+        serde_json::from_str::<BTreeMap<String, &RawValue>>(object.get()).ok()?.remove(key)
+    })?;
+    let length = || serde_json::from_str::<Vec<&RawValue>>(value.get()).ok().map(|list| list.len());
+    value.get().parse().ok().or_else(length)
+}
