@@ -114,6 +114,9 @@ impl OperationCoverage {
     }
 }
 
+/// The longest time that one test run is assumed to take. Nightly runs are further apart.
+const MAX_RUN_HOURS: u32 = 20;
+
 /// Selects the non-deprecated operations of release `?1`, with their coverage in run `?2`, or in all runs if that is
 /// null. `served` lists the operations of each release. `a.spec` is the spec named in a request's user agent (0 for
 /// none), and `h.spec` is the spec to which the request is attributed.
@@ -187,6 +190,19 @@ impl Store {
             |row| row.get(0),
         )?;
         Ok(Some(if is_apart { name } else { whole.to_owned() }))
+    }
+
+    /// Whether the requests in a scope are too far apart to be of one test run.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub fn spans_several_days(&self, scope: &Scope) -> Result<bool, StoreError> {
+        Ok(self.database().query_row(
+            "select coalesce((julianday(max(ends)) - julianday(min(begins))) * 24 > ?3, 0) from runs
+                where release = ?1 and (?2 is null or instr(name || '/', ?2 || '/') = 1)",
+            params![encode_release(scope.release), scope.run, MAX_RUN_HOURS],
+            |row| row.get(0),
+        )?)
     }
 
     /// Whether the store has an audit log for this release.

@@ -308,7 +308,12 @@ impl<'a> Failures<'a> {
                 .extend((index > 0).then(|| {
                     Block::Paragraph(Role::Plain, Phrase::words("then it failed again:"))
                 }));
-            blocks.push(Block::Message(failure.message.clone()));
+            let output = attempt
+                .text
+                .as_ref()
+                .filter(|_| is_process(test))
+                .map_or("", |text| &text.log.before);
+            blocks.push(Block::Message(FailedProcess::message(&failure.message, output)));
             if !failure.location.is_empty() {
                 blocks.push(Block::Paragraph(
                     Role::Plain,

@@ -28,7 +28,7 @@ const LOCAL_HEADER: HeaderLayout = HeaderLayout { size: 30, length_offsets: &[26
 const CENTRAL_HEADER: HeaderLayout = HeaderLayout { size: 46, length_offsets: &[28, 30, 32] };
 
 /// Calls `visit_file` with the path and content of every regular file in an archive; `display_path` names the archive
-/// in messages. Returns false if the file is not an archive.
+/// in messages. Links are skipped, unless they are named like results. Returns false if the file is not an archive.
 ///
 /// # Errors
 /// If the archive is damaged, has an unsafe entry, or is too large.
@@ -37,26 +37,8 @@ pub fn visit_archive_files(
     display_path: &str,
     visit_file: &mut dyn FnMut(&str, &mut dyn Read),
 ) -> Result<bool, InputError> {
-    visit(file, display_path, |_| false, visit_file)
-}
-
-/// The same for an archive of unknown content, in which only a link that is named like results is an error.
-pub(crate) fn visit_any_archive(
-    file: File,
-    display_path: &str,
-    visit_file: &mut dyn FnMut(&str, &mut dyn Read),
-) -> Result<bool, InputError> {
-    let is_unrelated =
+    let may_skip_link =
         |path: &str| !is_reserved_result_name(path.rsplit('/').next().unwrap_or(path));
-    visit(file, display_path, is_unrelated, visit_file)
-}
-
-fn visit(
-    file: File,
-    display_path: &str,
-    may_skip_link: fn(&str) -> bool,
-    visit_file: &mut dyn FnMut(&str, &mut dyn Read),
-) -> Result<bool, InputError> {
     let mut magic = [0; 4];
     if file.read_exact_at(&mut magic, 0).is_err() || !ZIP_SIGNATURES.contains(&&magic) {
         return input::visit_archive_files(

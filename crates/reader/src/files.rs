@@ -18,6 +18,9 @@ use crate::layout::{
 };
 use crate::limits::{MAX_RUN_FILES, MAX_SEARCH_DEPTH};
 
+/// The default name of pytest's JSON report.
+const PYTEST_REPORT: &str = ".report.json";
+
 /// Whether a file has no bytes, as after an upload that was cut off.
 pub(crate) fn is_empty_file(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0)
@@ -49,7 +52,7 @@ pub(crate) fn file_name_lossy(path: &Path) -> std::borrow::Cow<'_, str> {
 /// Whether to skip a file or directory: Sonobuoy's copies of plugin output (`podlogs`), the logs of retried specs, and
 /// hidden entries, except those with a well-known name for a results directory.
 pub(crate) fn is_ignored_entry(name: &str) -> bool {
-    name.starts_with('.') && !is_generic_dir(name)
+    name.starts_with('.') && !is_generic_dir(name) && name != PYTEST_REPORT
         || ["podlogs", ISOLATED_RETRY_DIRECTORY].contains(&name)
 }
 

@@ -110,7 +110,12 @@ pub(crate) fn is_run_name(name: &str) -> bool {
 
 /// Whether the name of an archive says that it has test results, so that it is an error if they cannot be read.
 pub(crate) fn promises_results(name: &str) -> bool {
-    ["sonobuoy", "junit", "result"].iter().any(|word| name.to_lowercase().contains(word))
+    let name = name.to_lowercase();
+    ["sonobuoy", "junit", "result"].iter().any(|word| name.contains(word))
+        || name
+            .split('.')
+            .next()
+            .is_some_and(|stem| ["e2e", "conformance", "tests", "reports"].contains(&stem))
 }
 
 /// Whether a file is named like an archive, of any format.

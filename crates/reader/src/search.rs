@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_run_format::layout::REPORT_JSON;
 
-use crate::archive::visit_any_archive;
+use crate::archive::visit_archive_files;
 use crate::error::{ReadError, Warning};
 use crate::files::{self, Listing, file_name_lossy};
 use crate::formats::{self, Format, is_kubernetes_result_name};
@@ -295,6 +295,6 @@ fn has_tests(archive: &Path) -> bool {
                 );
     };
     // A corrupt archive is judged by its readable part.
-    let _ = File::open(archive).map(|file| visit_any_archive(file, "", &mut inspect));
+    let _ = File::open(archive).map(|file| visit_archive_files(file, "", &mut inspect));
     has_results
 }

@@ -251,7 +251,7 @@ pub struct DiffArgs {
 Exit status:
   0  every new operation that needs a conformance test has one
   1  at least one has none
-  2  the release has no log
+  2  the release has no log, or its newest run has the requests of several days
   3  invalid input
   4  environment error")]
 pub struct GateArgs {

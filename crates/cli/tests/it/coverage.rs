@@ -205,6 +205,12 @@ fn the_gate_fails_for_new_operations_without_a_test() {
     assert!(
         coverage(&["gate", "--pending", "list.yaml", "--format", "junit"]).1.contains("<skipped ")
     );
+    let grown = event(1, "list", "/api/v1/pods")
+        + &event(2, "list", "/api/v1/pods").replace("12-18T", "12-19T");
+    fs::write(dir.join("audit.log"), grown).unwrap();
+    assert_eq!(coverage(&["add", "audit.log"]).0, 0);
+    assert_eq!(coverage(&["gate", "--pending", "list.yaml"]).0, 2);
+    assert_eq!(coverage(&["gate", "--pending", "list.yaml", "--run", "audit"]).0, 0);
     let (status, _, stderr) = coverage(&["gate", "--release", "v1.34"]);
     assert!(status == 2 && stderr.contains("no log of v1.34 was added"), "{stderr}");
     assert_eq!(coverage(&["gate", "--release", "v1.25"]).0, 3, "nobody knows what was new");

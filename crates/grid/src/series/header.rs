@@ -149,7 +149,7 @@ fn column_header<'a>(
     } else if run.iter().flat_map(|entry| &entry.metadata).any(|metadata| metadata.hides_test_main)
     {
         RunState::Incomplete(
-            "known failures hide the exit status of TestMain, which only a local run with these known failures checks".to_owned(),
+            "a known failure hides the exit status of TestMain, which only a local run with the known failures checks".to_owned(),
         )
     } else if rows_with(CellOutcome::Retried).any(|row| !row.is_excused_at(index)) {
         RunState::Flaky

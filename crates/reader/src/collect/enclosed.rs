@@ -8,7 +8,7 @@ use multibeam_conformance::input::{EntryFault, InputError};
 use sha2::{Digest as _, Sha256};
 
 use super::ResultCollector;
-use crate::archive::visit_any_archive;
+use crate::archive::visit_archive_files;
 use crate::error::ReadError;
 use crate::files::{add_to_digest, file_name_lossy, is_ignored_entry};
 use crate::formats::{self, Format};
@@ -36,30 +36,31 @@ impl ResultCollector<'_, '_> {
         };
         let top = Path::new(relative_dir).join(name_without_extension(path));
         let mut has_results = false;
-        let visited = visit_any_archive(file, &path.display().to_string(), &mut |member, input| {
-            let (member_dir, name) = member.rsplit_once('/').unwrap_or(("", member));
-            let directory = top.join(member_dir);
-            let directory = directory.to_string_lossy();
-            let (directory, path) = (directory.trim_end_matches('/'), path.join(member));
-            if member.split('/').any(is_ignored_entry) {
-                return;
-            }
-            if is_archive_name(name) {
-                has_results |= promises_results(name);
-                self.read_nested_archive(directory, &path, input, depth + 1);
-            } else if formats::may_be_results(name) {
-                match spool_results(name, input) {
-                    Ok(None) => {}
-                    Ok(Some(mut copy)) => {
-                        has_results |= !name.ends_with(".log");
-                        if !self.is_unpacked(name, &copy) {
-                            self.read_file(directory, &path, false, &mut copy);
-                        }
-                    }
-                    Err(error) => self.record_error(directory, ReadError::io(&path)(error)),
+        let visited =
+            visit_archive_files(file, &path.display().to_string(), &mut |member, input| {
+                let (member_dir, name) = member.rsplit_once('/').unwrap_or(("", member));
+                let directory = top.join(member_dir);
+                let directory = directory.to_string_lossy();
+                let (directory, path) = (directory.trim_end_matches('/'), path.join(member));
+                if member.split('/').any(is_ignored_entry) {
+                    return;
                 }
-            }
-        });
+                if is_archive_name(name) {
+                    has_results |= promises_results(name);
+                    self.read_nested_archive(directory, &path, input, depth + 1);
+                } else if formats::may_be_results(name) {
+                    match spool_results(name, input) {
+                        Ok(None) => {}
+                        Ok(Some(mut copy)) => {
+                            has_results |= !name.ends_with(".log");
+                            if !self.is_unpacked(name, &copy) {
+                                self.read_file(directory, &path, false, &mut copy);
+                            }
+                        }
+                        Err(error) => self.record_error(directory, ReadError::io(&path)(error)),
+                    }
+                }
+            });
         let error = match visited {
             Err(error @ InputError::Entry { fault: EntryFault::Link, .. }) => error.into(),
             Err(error) if has_results || promises_results(&name) => error.into(),

@@ -22,46 +22,46 @@ use crate::test::{Test, TestRole};
 pub(crate) struct Tool {
     name: &'static str,
     /// Keys at the start of its reports.
-    keys: [&'static str; 3],
+    keys: &'static [&'static str],
     /// A count that every finished report has. It is zero if no test ran.
     ran: &'static str,
     passed: &'static str,
-    /// Numbers and lists that are zero or empty unless something has failed.
+    /// Numbers, lists, and flags that are zero, empty, or true unless something has failed.
     failed: &'static [&'static str],
 }
 
 const TOOLS: [Tool; 5] = [
     Tool {
         name: "Jest or Vitest",
-        keys: ["numFailedTests", "numPassedTests", "numTotalTestSuites"],
+        keys: &["numFailedTests"],
         ran: "numPassedTests",
         passed: "numPassedTests",
-        failed: &["numFailedTests", "numFailedTestSuites"],
+        failed: &["numFailedTests", "numFailedTestSuites", "success"],
     },
     Tool {
         name: "Mocha",
-        keys: ["stats", "passes", "failures"],
+        keys: &["stats", "suites", "passes", "failures"],
         ran: "stats.passes",
         passed: "stats.passes",
         failed: &["stats.failures"],
     },
     Tool {
         name: "Playwright",
-        keys: ["config", "forbidOnly", "rootDir"],
+        keys: &["config", "forbidOnly", "rootDir"],
         ran: "stats.expected",
         passed: "stats.expected",
         failed: &["stats.unexpected", "errors"],
     },
     Tool {
         name: "pytest",
-        keys: ["exitcode", "summary", "collected"],
+        keys: &["exitcode", "summary", "collected"],
         ran: "summary.total",
         passed: "summary.passed",
         failed: &["summary.failed", "summary.error", "exitcode"],
     },
     Tool {
         name: "a CTRF reporter",
-        keys: ["results", "tool", "pending"],
+        keys: &["results", "tool", "pending"],
         ran: "results.summary.passed",
         passed: "results.summary.passed",
         failed: &["results.summary.failed"],
@@ -74,8 +74,8 @@ pub(crate) fn detect(head: &str) -> Option<&'static Tool> {
     TOOLS.iter().find(|tool| head.starts_with('{') && tool.keys.iter().all(has_key))
 }
 
-/// Adds the test that stands for all tests of a report. It is named after the tool, because file names often have a
-/// time in them.
+/// Adds the test that stands for all tests of a report. Its name has that of the file, without the digits of
+/// times and build numbers.
 pub(crate) fn read(
     tool: &Tool,
     input: impl Read,
@@ -95,10 +95,15 @@ pub(crate) fn read(
         let reason = format!("most tests of {} failed", tool.name);
         content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotAllRan(reason)));
     }
-    let test = |outcome| Test::new(format!("all tests of {}", tool.name), TestRole::Test, outcome);
-    let test = match (failure, count(report, tool.ran)) {
-        (Some((key, count)), _) => test(Outcome::failure(SpecState::Failed))
-            .with_failure(&format!("{} has {key}: {count}", file_name_lossy(path)), None),
+    let name = file_name_lossy(path)
+        .replace(|letter: char| letter.is_ascii_digit(), "#")
+        .replace("e#e", "e2e");
+    let test = |outcome| Test::new(format!("all tests in {name}"), TestRole::Test, outcome);
+    let ran = count(report, tool.ran)
+        .map(|ran| ran.saturating_add(count(report, "stats.flaky").unwrap_or(0)));
+    let mut test = match (failure, ran) {
+        (Some((key, _)), _) => test(Outcome::failure(SpecState::Failed))
+            .with_failure(&format!("{} reports a failure in {key}", tool.name), None),
         (None, Some(0)) => test(Outcome::SKIPPED),
         (None, Some(_)) => test(Outcome::Passed),
         (None, None) => {
@@ -106,14 +111,15 @@ pub(crate) fn read(
             return Ok(());
         }
     };
+    test.is_listed = true;
     content.add(test, None)
 }
 
-/// The number at a path, or the length of the list there.
+/// The number at a path, the length of the list there, or 1 for `false`.
 fn count(report: &RawValue, path: &str) -> Option<usize> {
     let value = path.split('.').try_fold(report, |object, key| {
         serde_json::from_str::<BTreeMap<String, &RawValue>>(object.get()).ok()?.remove(key)
     })?;
     let length = || serde_json::from_str::<Vec<&RawValue>>(value.get()).ok().map(|list| list.len());
-    value.get().parse().ok().or_else(length)
+    value.get().parse().ok().or_else(length).or((value.get() == "false").then_some(1))
 }

@@ -89,7 +89,7 @@ fn catalog_from_dry_runs(options: &DiscoverOptions, discovered: &Catalog) -> Cat
     let parallel =
         discovered.groups.iter().map(|group| group.iter().map(listed_spec).collect()).collect();
     let probe = ProbeOutcome { parallel, serial, suite };
-    Catalog::from_discovery(CatalogInputs {
+    let catalog = Catalog::from_discovery(CatalogInputs {
         suite_digest: discovered.suite_digest.clone(),
         arguments: options.options.identifying_args(options.seed),
         seed: options.seed,
@@ -100,8 +100,8 @@ fn catalog_from_dry_runs(options: &DiscoverOptions, discovered: &Catalog) -> Cat
         dry_run: &listed,
         probe: &probe,
         lasting: &stable_pairs.pairs(),
-    })
-    .unwrap()
+    });
+    Catalog { may_fail_in_test_main: discovered.may_fail_in_test_main, ..catalog.unwrap() }
 }
 
 /// Discovers a suite, and checks that none of its nodes runs.

@@ -285,7 +285,7 @@ fn slow_a_hung_spec_that_does_not_end_is_killed() {
     // The summary on the screen says the same as the files.
     let (_, end) = output.stdout.split_once("\ntarget  ").unwrap();
     assert!(end.contains("interrupted") && !end.contains("not run"), "{end}");
-    assert!(end.contains("1 spec failed") && end.contains("it ran longer than 3 s"), "{end}");
+    assert!(end.contains("1 spec lost") && end.contains("it ran longer than 3 s"), "{end}");
     // A hung group is not retried.
     assert_eq!(lost_attempts(&results).len(), 1);
 }

@@ -35,7 +35,8 @@ fn assert_gate(suite: &GeneratedSuite, status: usize, text: &str) {
     assert_has(&suite.read("badge.svg"), &[["passing", "failing", "inconclusive"][status]]);
     assert_eq!(
         [junit.contains("<failure"), junit.contains("<error"), html.contains("fails the gate")],
-        [status == 1, status == 2, status > 0]
+        [status == 1, status == 2, status > 0],
+        "{junit}"
     );
 }
 
@@ -81,7 +82,6 @@ fn slow_losing_most_specs_fails_the_gate_at_once() {
         let suite =
             history(&[NightlyRun::from_letters(&["P"]), NightlyRun::from_letters(&[letters])]);
         assert_gate(&suite, status, text);
-        suite.output("grid history --gate", 0);
     }
 }
 

@@ -72,11 +72,8 @@ fn slow_specs_wait_while_the_credentials_are_refused() {
         accept_only(&cluster, next_token);
         let output = run.wait().expect(0);
         assert!(!(output.stdout + &output.stderr).contains("sesame"));
-        assert_eq!(
-            (suite.runs_of("It").len(), lost_attempts(&suite)),
-            (7, 1),
-            "{mark:?} {next_token}"
-        );
+        assert_eq!(suite.results().report("t").count("passed"), 6);
+        assert_eq!(lost_attempts(&suite), 1, "{mark:?} {next_token}");
         assert_eq!(excused_failures(&suite), ["Unauthorized"]);
         assert!(suite.results().read("index.html").contains("<pre>Unauthorized"));
     }
@@ -142,7 +139,8 @@ fn slow_a_process_that_loses_its_last_spec_runs_no_after_suite_with_the_old_toke
     run.wait_for_output("lost:");
     cluster.server.kubeconfig("{token: sesame-new}");
     let _ = run.wait().expect(0);
-    assert_eq!((suite.runs_of("It").len(), suite.runs_of("AfterSuite").len()), (2, 1));
+    // Both run once more, to check TestMain.
+    assert_eq!((suite.runs_of("It").len(), suite.runs_of("AfterSuite").len()), (3, 2));
 }
 
 #[test]

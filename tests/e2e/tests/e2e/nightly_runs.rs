@@ -51,7 +51,7 @@ fn slow_specs_that_start_skipping_themselves_are_named_with_their_reason() {
 
     let expected =
         ["18 specs have stopped running in ", &format!("ince {second}, skipped themselves: node ")];
-    assert_has(&suite.output("grid --gate", 0), &expected);
+    assert_has(&suite.output("grid", 0), &expected);
     assert_has(&suite.output(&format!("{GATE} --html grid.html"), 1), &expected);
     assert_has(&suite.read("grid.html"), &expected);
     assert_has(
@@ -108,7 +108,7 @@ fn slow_an_old_failure_fails_the_gate_and_is_not_fixed_by_leaving_it_out() {
     }
     assert_has(&suite.output(GATE, 1), &["1 test has failed since the first run"]);
     suite.scratch.write("notes", "known keeps sessions");
-    suite.output(&format!("{GATE} --notes notes"), 0);
+    assert_has(&suite.output(&format!("{GATE} --notes notes"), 2), &["exit status of TestMain"]);
 
     suite.output(&format!("{RUN} --skip sessions"), 0);
     let output = suite.output(GATE, 1);

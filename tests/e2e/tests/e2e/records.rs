@@ -233,11 +233,13 @@ fn slow_a_known_failure_that_starts_to_hang_or_to_crash_fails_the_gate() {
             suite.output(&format!("run -f run.yaml {job_flags} --results history"), job);
             suite.output(&format!("grid history --gate {gate_flags}"), gate)
         };
-        assert_has(&night("fail", known, 0), &["1 of 1"]);
-        assert_has(&night(behavior, 1, 0), &["1 of 2", "fails for the first time"]);
+        // Only a job with the known failures checks TestMain.
+        let good = |runs| format!("{} of {runs}", if job_has_notes { 1 + runs / 5 } else { 0 });
+        assert_has(&night("fail", known, 2 * known), &[&good(1)]);
+        assert_has(&night(behavior, 1, 0), &[&good(2), "fails for the first time"]);
         night(behavior, 1, 0);
-        assert_has(&night(behavior, 1, 1), &["1 of 4", "1 test fails consistently"]);
-        assert_has(&night("fail", known, 0), &["2 of 5"]);
+        assert_has(&night(behavior, 1, 1), &[&good(4), "1 test fails consistently"]);
+        assert_has(&night("fail", known, 2 * known), &[&good(5)]);
     }
 }
 

@@ -73,7 +73,8 @@ fn assert_resumable(suite: &GeneratedSuite) {
     }
     assert!(suite.output("logs --failed", 0).contains("interrupted drains a node"));
     assert!(results.log("t").contains("effects_test.go"), "there is no stack");
-    suite.output("run --resume", 0);
+    // TestMain cannot be checked in pods.
+    suite.output("run --resume", if suite.read("run.yaml").contains("pods") { 2 } else { 0 });
     assert_eq!(results.target("t")["specs"]["states"], json!({"passed": 2}));
     assert!(!suite.read("reports/junit_01.xml").contains("interrupted"));
     assert_eq!(suite.events("fault"), [Value::Null; 0]);

@@ -90,7 +90,8 @@ fn a_failing_cluster_is_set_aside(on_services: bool) {
 }
 
 fn lost_specs_go_elsewhere(on_services: bool) {
-    let artifacts = run(&specs(100, "kill"), &[], 0, on_services);
+    // Services cannot check TestMain after a lost process.
+    let artifacts = run(&specs(100, "kill"), &[], if on_services { 2 } else { 0 }, on_services);
     assert_eq!(artifacts.states(), json!({"passed": 100}));
     artifacts.assert_printed("cluster b is set aside: it lost ");
     assert!(!artifacts.output.contains("(attempt 2"), "{}", artifacts.output);

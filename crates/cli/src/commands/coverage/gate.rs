@@ -29,6 +29,7 @@ pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, 
         print_note(format_args!("the newest run is {newest} (hint: --run NAME judges another)"));
         scope.run = Some(newest);
     }
+    let has_old_requests = args.run.is_none() && store.spans_several_days(&scope)?;
     let mut coverage = store.coverage(&scope)?;
     if let Some(list) = &args.not_eligible {
         let names = read_operation_names(list, &coverage)?;
@@ -52,6 +53,11 @@ pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, 
         untested: missing,
         new_operations: added_operations,
     };
+    if passed && has_old_requests {
+        let message = "the newest run has the requests of several days, so an old one may hide a removed test";
+        return Err(CliError::new(Judgement::default().into(), message)
+            .hint("import only the newest log, or choose a run with --run"));
+    }
     print_text(&match args.format {
         _ if args.json => versioned_json(&gate)?,
         GateFormat::Json => versioned_json(&gate)?,

@@ -49,7 +49,9 @@ fn an_archive_with_tests_is_read_or_makes_its_run_incomplete() {
         };
         assert_eq!(gate_with(name, truncated), 2, "{name}");
     }
-    assert_eq!(gate_with("results.tar.xz", |path, _| fs::write(path, "packed").unwrap()), 2);
+    for name in ["results.tar.xz", "e2e.tar.bz2", "e2e.tar.gz"] {
+        assert_eq!(gate_with(name, |path, _| fs::write(path, "").unwrap()), 2, "{name}");
+    }
 }
 
 #[test]
@@ -123,7 +125,7 @@ fn outside_of_prow_an_archive_neither_hides_results_nor_stands_for_them() {
 fn the_failures_in_json_reports_of_other_tools_count() {
     for report in [
         r#"{"numFailedTests":FAILED,"numPassedTests":3,"numTotalTestSuites":1}"#,
-        r#"{"stats":{"passes":3,"failures":FAILED}}"#,
+        r#"{"stats":{"suites":1,"passes":3,"failures":FAILED}}"#,
         r#"{"config":{"forbidOnly":true,"rootDir":"/"},"errors":[],"stats":{"expected":3,"unexpected":FAILED}}"#,
         r#"{"exitcode":FAILED,"summary":{"total":3,"collected":3}}"#,
         r#"{"results":{"tool":{},"summary":{"passed":3,"failed":FAILED,"pending":0}}}"#,
@@ -141,4 +143,19 @@ fn the_failures_in_json_reports_of_other_tools_count() {
             "{report}"
         );
     }
+}
+
+#[test]
+fn a_failure_is_not_fixed_by_the_loss_of_its_report() {
+    let home = tempfile::tempdir().unwrap();
+    for night in 1..=4 {
+        write_build(home.path(), night, true, &[("api", "lists", true)]);
+        let report = if night < 4 {
+            r#"{"numFailedTests":0,"numPassedTests":3,"success":false}"#
+        } else {
+            ""
+        };
+        write(home.path(), &format!("logs/job/{night}/artifacts/.report.json"), report);
+    }
+    assert_eq!(run(home.path(), &["logs", "--gate"]).0, 1);
 }

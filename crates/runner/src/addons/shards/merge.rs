@@ -232,7 +232,7 @@ fn merge_job_files(
     let unread = records.iter().filter_map(|record| record.as_ref().err());
     warnings.extend(unread.map(|error| summary.mark_incomplete(format_error_chain(error))));
     warnings.extend(merge.targets.and_then(|count| summary.check_target_count(count)));
-    let hint = if is_told_targets {
+    let hint = if is_told_targets || targets.iter().any(|target| target.parts.is_empty()) {
         String::new()
     } else {
         format!(

@@ -136,7 +136,7 @@ fn slow_failures_of_a_detached_run_are_confirmed_with_no_client_attached() {
         results.read(&format!("{}/spec.log", consistent["failures"][2]["dir"].as_str().unwrap()));
     assert_has(&log, "is paid");
     assert_has(&results.read("index.html"), "fails alone, 3 of 3");
-    assert_has(&fixture.output(&format!("attach {}", &run[..10]), 0), "fails alone, 3 of 3");
+    assert_has(&fixture.output(&format!("attach {}", &run[..10]), 2), "fails alone, 3 of 3");
     // Each of the three specs, and so the whole container, has run once and then three times.
     assert_eq!(fixture.suite.runs_of("It").len(), 12);
 }

@@ -22,7 +22,8 @@ fn wait_for_exit_status(address: &str, name: &str, status: Option<u64>) {
 
 #[test]
 fn slow_the_gate_and_the_metrics_of_a_name_follow_only_its_runs() {
-    let suite = GeneratedSuite::new(&[it("known", &["fail"]), it("new", &["pass", "fail"])]);
+    let suite =
+        GeneratedSuite::without_test_main(&[it("known", &["fail"]), it("new", &["pass", "fail"])]);
     let scratch = &suite.scratch;
     let mut system = System::without_workers(scratch);
     let first = take_over(&mut system);

@@ -46,6 +46,11 @@ impl GeneratedSuite {
         Self::from_description(json!({"nodes": nodes}))
     }
 
+    /// A suite with the title of Kubernetes', whose `TestMain` needs no check.
+    pub(crate) fn without_test_main(nodes: &[Value]) -> Self {
+        Self::from_description(json!({"title": "Kubernetes e2e suite", "nodes": nodes}))
+    }
+
     /// The nodes get their ids in the order in which they are written, from 1.
     pub(crate) fn from_description(mut suite: Value) -> Self {
         fn number(nodes: &mut Value, last: &mut u32) {

@@ -79,7 +79,7 @@ fn slow_a_service_keeps_the_notes_of_a_run() {
     let notes = suite.scratch.write("notes", "known ships");
     let run = system.run(&["run", "-f", "run.yaml", "--detach"]).expect(0).stdout;
     std::fs::remove_file(notes).unwrap();
-    assert_contains(&system.finish(run.trim(), 0).read("index.html"), "Known failures");
+    assert_contains(&system.finish(run.trim(), 2).read("index.html"), "Known failures");
     assert_eq!(system.status(run.trim())["conclusion"]["notes"]["known"][0]["spec"], "ships");
 
     suite.scratch.write("notes", "known ships");

@@ -20,6 +20,10 @@ fn open() -> (StoredReleaseData, Value) {
 #[track_caller]
 fn assert_options_applied(conclusion: &Value, known_failures: usize) {
     assert_eq!(conclusion["passed"], true, "{conclusion:#}");
+    assert_findings(conclusion, known_failures);
+}
+
+fn assert_findings(conclusion: &Value, known_failures: usize) {
     assert_eq!(conclusion["notes"]["known"].as_array().unwrap().len(), known_failures);
     let retried = conclusion["alone"].as_array().unwrap().iter();
     let failures = retried.map(|spec| spec["failures"].as_array().unwrap().len());
@@ -92,8 +96,13 @@ fn slow_a_ledger_and_its_backup_keep_attachments_and_options() {
         let line =
             format!("worker --cluster east --processes 1 --data worker-of-{ledger} {services}");
         let Some(worker) = start_mounted(&stored, &line) else { return };
-        run(&stored, &format!("attach {waiting} {endpoint_args}"), 0);
-        assert_options_applied(&conclusion(&stored, &format!("{waiting} {endpoint_args}")), 1);
+        run(&stored, &format!("attach {waiting} {endpoint_args}"), 2);
+        let conclusion = conclusion(&stored, &format!("{waiting} {endpoint_args}"));
+        assert_eq!(
+            conclusion["problems"],
+            json!([{"kind": "test-main-unchecked", "target": "v1.34"}])
+        );
+        assert_findings(&conclusion, 1);
         [worker, coordinator, aggregator].into_iter().for_each(stop);
     }
 }

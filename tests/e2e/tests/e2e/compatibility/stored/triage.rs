@@ -85,7 +85,11 @@ fn slow_a_merge_keeps_findings_and_its_failures_run_again() {
         let rerun =
             format!("run --rerun-failed confirmed-merged/{merged} -f run.yaml --results rerun");
         output(&stored, &rerun, 1);
-        assert_eq!(states(&stored.only_run("rerun")), json!({"failed": 1, "panicked": 1}));
+        // The spec that passes runs for the sake of TestMain.
+        assert_eq!(
+            states(&stored.only_run("rerun")),
+            json!({"failed": 1, "panicked": 1, "passed": 1})
+        );
     }
 }
 

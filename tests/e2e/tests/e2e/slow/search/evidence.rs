@@ -84,12 +84,14 @@ fn why_not_needed(judge: &str, age: usize, piece: &Path, harm: Harm) -> Option<&
     Some(match (name, harm) {
         _ if is_gate && age > 0 => "every spec has passed since",
         ("", Harm::Remove | Harm::Age) if is_gate => "the night before is whole and recent",
-        ("checksums.sha256", Harm::Remove) => "it says nothing about the specs",
-        ("index.html" | "junit_01.xml" | "junit_matrix.xml" | "e2e.log", _)
-            if is_gate || harm == Harm::Remove =>
-        {
+        ("checksums.sha256", _) => "it says nothing about the specs",
+        ("timeline.json" | "durations.csv" | "merged.json" | "index.html", _) => {
+            "it decides no verdict"
+        }
+        ("junit_01.xml" | "e2e.log", _) if is_gate || harm == Harm::Remove => {
             "it only repeats report.json"
         }
+        ("report.json", Harm::Remove) if is_gate => "junit_01.xml has the same results",
         _ => return None,
     })
 }
@@ -156,7 +158,7 @@ fn every_route_gives_the_same_verdict() {
         (["pass", "on=b:fail", "on=b:fail", "on=b:fail"], 1),
         (["on=a:throw=broken"; 4], 1),
         (["pass", "pass", "pass", "on=b:skip"], 1),
-        (["pass", "pass", "pass", "on=a:abort"], 2),
+        (["pass", "pass", "pass", "on=a:leak"], 2),
         (["pass", "fail", "pass", "on=a:fail"], 0),
     ];
     let mut histories = HISTORIES.iter().cycle();

@@ -265,10 +265,17 @@ impl Case {
         let may_be_incomplete =
             has_failure && (self.flags == FAIL_FAST || self.mode == LaunchMode::Commands);
         let runs_no_spec = self.model.non_spec_failure == Some(NonSpecFailure::Node("BeforeSuite"));
+        let is_unchecked = has_failure
+            && matches!(self.mode, LaunchMode::Services { .. })
+            && self
+                .transcript
+                .borrow()
+                .iter()
+                .any(|text| text.contains("hides the exit status of TestMain"));
         let is_right = match status {
             0 => true,
             1 => !passes(true) || may_be_incomplete,
-            2 => may_be_incomplete || runs_no_spec,
+            2 => may_be_incomplete || runs_no_spec || is_unchecked,
             // No spec has failed, so none can run again.
             3 => is_rerun && runs_no_spec,
             _ => false,

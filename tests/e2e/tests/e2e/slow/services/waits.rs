@@ -50,7 +50,9 @@ fn wait_for_warning(system: &System<'_>, run: &str, text: &str) -> String {
 }
 
 fn assert_passes_after_one_loss(suite: &GeneratedSuite, system: &System<'_>, run: &str) {
-    let results = system.finish(run, 0);
+    // Services cannot check TestMain after a lost process.
+    let results = system.finish(run, 2);
+    assert_eq!(results.summary()["verdict"], "passed");
     assert_eq!(results.target("t")["lostAttempts"].as_array().unwrap().len(), 1);
     assert_eq!((suite.runs_of("It").len(), results.report("t").count("passed")), (2, 1));
 }

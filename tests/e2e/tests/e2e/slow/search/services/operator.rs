@@ -182,7 +182,8 @@ pub(super) fn check_restore(
     let watched = user(&["attach", "--plain", &run]);
     pods.supervise()?;
     // A cancelled run is incomplete, unless only its end was missing.
-    if watched.code() != suite.exit_status() && (had_ended || !watched.stdout.contains("cancelled"))
+    if !suite.has_right_ending(Some(watched.code()), &watched.stdout)
+        && (had_ended || !watched.stdout.contains("cancelled"))
     {
         return Err(format!(
             "the restored run ended with {}: {}{}",

@@ -27,14 +27,14 @@ const LAST_REQUESTS_TIME: Duration = Duration::from_secs(20);
 
 /// Checks that a command has succeeded, and has printed all that it was asked for.
 pub(super) fn check_answer(client: &Finished, suite: &Suite<'_>) -> Result<(), String> {
-    let (status, min_bytes) = match client.request {
-        Request::Watch => (suite.exit_status(), 0),
-        Request::LargeLog => (0, LARGE_LOG_BYTES),
-        Request::HalfOfLargeLog => (0, LARGE_LOG_BYTES / 2),
-        _ => (0, 0),
+    let Finished { name, stdout, stderr, status, .. } = client;
+    let is_right = match client.request {
+        Request::Watch => suite.has_right_ending(status.code(), stdout),
+        Request::LargeLog => status.success() && stdout.len() >= LARGE_LOG_BYTES,
+        Request::HalfOfLargeLog => status.success() && stdout.len() >= LARGE_LOG_BYTES / 2,
+        _ => status.success(),
     };
-    let Finished { name, stdout, stderr, .. } = client;
-    if client.status.code() == Some(status) && stdout.len() >= min_bytes {
+    if is_right {
         return Ok(());
     }
     Err(format!(

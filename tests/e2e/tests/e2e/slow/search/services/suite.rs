@@ -97,6 +97,13 @@ impl<'a> Suite<'a> {
         self.groups.iter().flatten().any(|spec| spec.action == Some("fail")).into()
     }
 
+    /// Whether a command that has followed the run ended as it should. After a lost process, `TestMain` is unchecked.
+    pub(super) fn has_right_ending(&self, status: Option<i32>, stdout: &str) -> bool {
+        let is_unchecked = stdout.contains("hides the exit status of TestMain")
+            || stdout.contains("test-main-unchecked");
+        status == Some(if is_unchecked && self.exit_status() == 0 { 2 } else { self.exit_status() })
+    }
+
     /// What the suite under test has recorded so far, without discoveries.
     fn journal(&self) -> Vec<Value> {
         let path = self.scratch.path().join(format!("{RUN_FILE}.state/trace"));
