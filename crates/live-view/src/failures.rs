@@ -312,7 +312,7 @@ impl<'a> Failures<'a> {
                 .text
                 .as_ref()
                 .filter(|_| is_process(test))
-                .map_or("", |text| &text.log.before);
+                .map_or("", |text| &text.log.after);
             blocks.push(Block::Message(FailedProcess::message(&failure.message, output)));
             if !failure.location.is_empty() {
                 blocks.push(Block::Paragraph(

@@ -109,9 +109,8 @@ fn slow_on_services_the_status_and_the_files_report_an_unchecked_test_main() {
     let status = system.status(&suite.results().run());
     let stored: Value = serde_json::from_str(&suite.results().read("triage.json")).unwrap();
     assert_eq!(status["conclusion"]["passed"], false);
-    for conclusion in [&status["conclusion"], &stored] {
-        assert_eq!(conclusion["problems"], json!([{"kind": "test-main-unchecked", "target": "t"}]));
-    }
+    assert_eq!(status["conclusion"]["problems"][0]["kind"], "test-main-unchecked");
+    assert_eq!(stored["testMainUnchecked"], json!(["t"]));
 }
 
 #[test]

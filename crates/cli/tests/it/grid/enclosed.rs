@@ -148,13 +148,10 @@ fn the_failures_in_json_reports_of_other_tools_count() {
 #[test]
 fn a_failure_is_not_fixed_by_the_loss_of_its_report() {
     let home = tempfile::tempdir().unwrap();
-    for night in 1..=4 {
+    for (night, success) in (1..).zip(["true", "false", "false", "false", ""]) {
         write_build(home.path(), night, true, &[("api", "lists", true)]);
-        let report = if night < 4 {
-            r#"{"numFailedTests":0,"numPassedTests":3,"success":false}"#
-        } else {
-            ""
-        };
+        let report = format!(r#"{{"numFailedTests":0,"numPassedTests":3,"success":{success}}}"#);
+        let report = if success.is_empty() { "" } else { &report };
         write(home.path(), &format!("logs/job/{night}/artifacts/.report.json"), report);
     }
     assert_eq!(run(home.path(), &["logs", "--gate"]).0, 1);

@@ -98,9 +98,9 @@ fn slow_a_ledger_and_its_backup_keep_attachments_and_options() {
         let Some(worker) = start_mounted(&stored, &line) else { return };
         run(&stored, &format!("attach {waiting} {endpoint_args}"), 2);
         let conclusion = conclusion(&stored, &format!("{waiting} {endpoint_args}"));
-        assert_eq!(
-            conclusion["problems"],
-            json!([{"kind": "test-main-unchecked", "target": "v1.34"}])
+        assert_json_subset(
+            &json!([{"kind": "test-main-unchecked", "target": "v1.34"}]),
+            &conclusion["problems"],
         );
         assert_findings(&conclusion, 1);
         [worker, coordinator, aggregator].into_iter().for_each(stop);

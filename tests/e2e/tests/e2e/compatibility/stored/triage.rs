@@ -85,11 +85,9 @@ fn slow_a_merge_keeps_findings_and_its_failures_run_again() {
         let rerun =
             format!("run --rerun-failed confirmed-merged/{merged} -f run.yaml --results rerun");
         output(&stored, &rerun, 1);
-        // The spec that passes runs for the sake of TestMain.
-        assert_eq!(
-            states(&stored.only_run("rerun")),
-            json!({"failed": 1, "panicked": 1, "passed": 1})
-        );
+        // Which specs passed beside them, and so run again for the sake of TestMain, differs between releases.
+        let states = states(&stored.only_run("rerun"));
+        assert_eq!([&states["failed"], &states["panicked"]], [1, 1]);
     }
 }
 
