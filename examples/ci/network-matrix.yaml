@@ -3,6 +3,8 @@ apiVersion: multibeam.dev/v1
 kind: Run
 name: nightly
 notes: network-notes.txt
+# Shortens the cells that run serial specs.
+skipIdleWaits: true
 suite:
   release: v1.36.1
   focus: ['\[sig-network\]|\[Conformance\]']

@@ -86,6 +86,18 @@ pub fn plan_with_built_in_limits(
     plan
 }
 
+/// The plan that a target would have with the placeholders of `--skip-idle-waits`.
+pub(crate) fn with_skipped_waits(plan: &TargetPlan, catalog: &Catalog) -> TargetPlan {
+    let mut plan = plan.clone();
+    for group in plan.groups.iter_mut().filter(|group| group.serial) {
+        for spec in selected_specs(catalog, specs_of_group(catalog, group.id)) {
+            group.expected -=
+                multibeam_model::idle_waits::time_saved(&catalog.full_text(spec), group.expected);
+        }
+    }
+    plan
+}
+
 /// How much the durations of a target's groups vary, each as a fraction of the expected duration.
 pub fn relative_duration_spreads(
     catalog: &Catalog,
@@ -106,10 +118,11 @@ pub fn relative_duration_spreads(
     spreads.collect()
 }
 
-/// Scheduling hints for a target: each group's weight (its load on the cluster), and the parallel groups whose
-/// durations are guesses.
+/// Scheduling hints for a target: each group's weight (its load on the cluster), the parallel groups whose
+/// durations are guesses, and the serial group that may run beside them.
 pub fn target_hints(catalog: &Catalog, durations: &DurationEstimator) -> Hints {
-    let mut hints = Hints::default();
+    let overlapping = catalog.overlapping_group().filter(|_| durations.skips_idle_waits());
+    let mut hints = Hints { overlapping, ..Hints::default() };
     for (id, specs) in catalog.groups.iter().chain(&catalog.serial_groups).enumerate() {
         for text in selected_specs(catalog, specs).map(|spec| catalog.full_text(spec)) {
             let weight = hints.weights.entry(group_id(id)).or_default();

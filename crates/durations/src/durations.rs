@@ -174,6 +174,11 @@ impl DurationEstimator {
         Self { skips_idle_waits, ..self }
     }
 
+    /// Whether the durations are for a run with `--skip-idle-waits`.
+    pub fn skips_idle_waits(&self) -> bool {
+        self.skips_idle_waits
+    }
+
     /// The estimate for a spec, by its full text.
     pub fn estimate(&self, text: &str) -> Estimate {
         let with_basis = |with_basis: Option<&RobustStats>, basis| Some((*with_basis?, basis));
@@ -194,12 +199,9 @@ impl DurationEstimator {
         if basis.is_guess() && typical < MIN_SLOW_GUESS && text.contains("[Slow]") {
             return Estimate { expected: MIN_SLOW_GUESS, spread: MIN_SLOW_GUESS / 2, basis };
         }
-        // A spec that is quicker than the idle wait ran on a cluster with the awaited add-ons, so nothing is saved.
-        if self.skips_idle_waits
-            && typical >= idle_waits::IDLE_WAIT_TIME
-            && idle_waits::has_idle_wait(text)
-        {
-            let expected = typical - idle_waits::TIME_SAVED_PER_SPEC;
+        let saved = idle_waits::time_saved(text, typical);
+        if self.skips_idle_waits && !saved.is_zero() {
+            let expected = typical - saved;
             return Estimate { expected, spread: spread.min(expected / 2), basis };
         }
         Estimate { expected: typical, spread, basis }

@@ -181,7 +181,7 @@ mod tests {
         assert_eq!(remaining_secs(&run, 100.0), Some(400));
         let expected = Duration::from_secs(600);
         let planned = InitialForecast { expected, low: expected, high: expected };
-        run.push_event(EventKind::TargetPlanned { target: TARGET, planned });
+        run.push_event(EventKind::TargetPlanned { idle_waits: None, target: TARGET, planned });
         assert_eq!(remaining_secs(&run, 100.0), Some(500));
         assert_eq!(remaining_secs(&run, 601.0), None);
     }
@@ -241,6 +241,7 @@ mod tests {
         let planned =
             InitialForecast { expected: Duration::from_secs(600), ..InitialForecast::default() };
         run.push_event(EventKind::TargetPlanned {
+            idle_waits: None,
             target: TARGET,
             planned: planned.with_guess_flag(true),
         });

@@ -167,11 +167,17 @@ impl Narrator {
                 }
                 routine_note(&status.target_name(*target), text)
             }
-            EventKind::TargetPlanned { target, planned } if planned.is_guess() => {
+            EventKind::TargetPlanned { target, planned, .. } if planned.is_guess() => {
                 let text = "no time estimate: most specs have no timing history yet";
                 routine_note(&status.target_name(*target), text.to_owned())
             }
-            EventKind::TargetPlanned { target, planned } => {
+            EventKind::TargetPlanned { target, planned, idle_waits: Some(saved) } => {
+                let [expected, saved] = [planned.expected, *saved].map(short_duration);
+                let text =
+                    format!("estimated time: {expected}; --skip-idle-waits would save {saved}");
+                important_note(Role::Plain, &status.target_name(*target), text)
+            }
+            EventKind::TargetPlanned { target, planned, .. } => {
                 let expected = short_duration(planned.expected);
                 let text = format!("estimated time: {expected}, longer on a busy host");
                 routine_note(&status.target_name(*target), text)

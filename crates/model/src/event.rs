@@ -157,6 +157,9 @@ pub enum EventKind {
         target: TargetId,
         /// The forecast.
         planned: InitialForecast,
+        /// How much `--skip-idle-waits` would save, if the run cannot be certified anyway.
+        #[serde(default, rename = "idleWaits", skip_serializing_if = "Option::is_none")]
+        idle_waits: Option<Duration>,
     },
     /// How long a target will still take, from a simulation of the rest of the run. Sent regularly.
     Outlook {

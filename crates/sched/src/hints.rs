@@ -14,6 +14,8 @@ pub struct Hints {
     pub weights: BTreeMap<GroupId, f64>,
     /// The groups whose expected duration is a guess. They start early, because they may be long.
     pub guessed: BTreeSet<GroupId>,
+    /// The serial group that may run beside the parallel groups of its target.
+    pub overlapping: Option<GroupId>,
 }
 
 impl Hints {

@@ -15,7 +15,7 @@
 //!
 //! ```text
 //! target    waiting for its plan ──▶ running ──▶ stopping (how, why) ──▶ ended
-//! session   starting ──▶ parallel ──▶ draining ──▶ serial ──▶ closed        (one per cluster)
+//! session   starting ──▶ parallel ──▶ draining ──▶ serial ──▶ closed        (one per cluster, and a side session)
 //! process   parallel ──▶ released ──▶ serial (process 1 only) ──▶ ended
 //! group     waiting ──▶ live ──▶ sealed │ given up;    live ──▶ waiting (lost, returned)
 //!           live ──▶ offered ──▶ sealed │ given up    (it skipped itself, and other clusters may run it)
@@ -46,6 +46,7 @@
 //! | A cluster that keeps failing or losing groups gets them last. | `state::health` |
 //! | A before-suite that stalls is interrupted once nothing else is left. | `policy::suite_nodes` |
 //! | Targets that share a cluster take turns, so that serial groups have the whole cluster to themselves. | `steps::openings` |
+//! | One hinted serial group may run beside the parallel groups, in a side session. | `policy::overlap` |
 //! | Process 1 starts its serial share when all other processes of its session have exited. | `steps::sessions` |
 //! | A process is released when the pool has no group that it can run. | `steps::assign` |
 //! | A process, cluster, or worker that does not answer in time is given up. | `steps::timers` |

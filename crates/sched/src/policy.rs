@@ -11,6 +11,7 @@ pub(crate) mod estimates;
 pub(crate) mod horizon;
 pub(crate) mod hosts;
 pub(crate) mod limit;
+pub(crate) mod overlap;
 pub(crate) mod recall;
 pub(crate) mod shares;
 pub(crate) mod suite_nodes;

@@ -157,3 +157,6 @@ pub(crate) const DELAY_PER_PROCESS: Duration = Duration::from_micros(512);
 /// How long a full pass is deferred at most, normally and while a process is idle. Both are short compared with a spec.
 pub(crate) const MAX_PASS_DELAY: Duration = Duration::from_secs(1);
 pub(crate) const IDLE_PASS_DELAY: Duration = Duration::from_millis(100);
+
+/// How long a serial group and the parallel groups must both take for a side session to be worth its start.
+pub(crate) const MIN_OVERLAP: Duration = Duration::from_secs(20);

@@ -51,7 +51,7 @@ pub struct PlanArgs {
     /// The suite, specs, and clusters, if there is no run file.
     #[command(flatten)]
     pub selection: SelectionArgs,
-    /// Skip about six minutes of idle waiting in Kubernetes' serial specs, using placeholder pods. The run
+    /// Save about eleven minutes of idle waiting in Kubernetes' serial specs, with placeholder pods and one overlap. The run
     /// cannot be used for certification.
     #[arg(long, display_order = 100)]
     pub skip_idle_waits: bool,
@@ -216,7 +216,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "FILE", help_heading = FLAKES_HEADING)]
     pub notes: Option<PathBuf>,
 
-    /// Skip about six minutes of idle waiting in Kubernetes' serial specs, using placeholder pods. The run
+    /// Save about eleven minutes of idle waiting in Kubernetes' serial specs, with placeholder pods and one overlap. The run
     /// cannot be used for certification.
     #[arg(long, display_order = 100)]
     pub skip_idle_waits: bool,

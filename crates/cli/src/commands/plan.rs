@@ -95,10 +95,13 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
     let measured_environment =
         block_on(estimate_auto_concurrency(run, Load::ASSUMED.room, &notices))
             .or_exit_status(Exit::ENVIRONMENT)?;
-    let hints = catalogs.iter().map(|(index, catalog)| {
-        (TargetId(*index as u32), target_hints(catalog, &durations[index]))
-    });
-    let environment = Environment { hints: hints.collect(), ..measured_environment };
+    let with_hints = |durations: &BTreeMap<usize, DurationEstimator>| {
+        let hints = catalogs.iter().map(|(index, catalog)| {
+            (TargetId(*index as u32), target_hints(catalog, &durations[index]))
+        });
+        Environment { hints: hints.collect(), ..measured_environment.clone() }
+    };
+    let environment = with_hints(&durations);
     let guessed_targets = catalogs.iter().filter(|(index, target_catalog)| {
         has_mostly_guessed_durations(target_catalog, &durations[index])
     });
@@ -112,8 +115,10 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
         scenario.check().map(|()| Forecast { course: SimulatedRun::default(), targets: Vec::new() })
     };
     let forecast = forecast.or_exit_status(Exit::INPUT)?;
-    let run_without_idle_waits = prints_estimates
-        .then(|| environment.expected_run(&build_scenario(&catalogs, &build_estimators(true))));
+    let run_without_idle_waits =
+        prints_estimates.then(|| build_estimators(true)).map(|durations| {
+            with_hints(&durations).expected_run(&build_scenario(&catalogs, &durations))
+        });
     let ends_without_idle_waits =
         run_without_idle_waits.transpose().or_exit_status(Exit::INPUT)?.unwrap_or_default().ends;
     let shards = args.shards.map(|count| {

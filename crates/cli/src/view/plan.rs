@@ -16,8 +16,8 @@ use multibeam_forecast::{
     TargetScenario,
 };
 use multibeam_ginkgo::catalog::Catalog;
+use multibeam_model::ClusterId;
 use multibeam_model::run::RunSpec;
-use multibeam_model::{ClusterId, ProcessId};
 
 use crate::terminal::{count, short_duration};
 use crate::view::catalog::selected_indices;
@@ -112,13 +112,14 @@ impl<'a> PlanView<'a> {
         }
     }
 
-    /// The rows of a cluster: one for each process number, in order.
+    /// The rows of a cluster: one for each process number, in order, and one for a group that overlaps with those.
     pub(crate) fn process_rows(&self, cluster: ClusterId) -> Vec<ProcessRow<'a>> {
         let bars = self.forecast.course.bars.iter().filter(|bar| bar.cluster == cluster);
-        let mut rows: BTreeMap<u32, ProcessRow<'a>> = BTreeMap::new();
-        let number = |process: ProcessId| process.number.0;
+        let mut rows: BTreeMap<(bool, u32), ProcessRow<'a>> = BTreeMap::new();
         for bar in bars {
-            rows.entry(number(bar.process)).or_default().bars.push(bar);
+            let hints = self.environment.hints.get(&bar.target);
+            let overlaps = hints.is_some_and(|hints| hints.overlapping == Some(bar.group));
+            rows.entry((overlaps, bar.process.number.0)).or_default().bars.push(bar);
         }
         rows.into_values().collect()
     }

@@ -123,10 +123,11 @@ fn the_summary_compares_estimated_and_actual_time() {
     let mut script = ScriptedRun::new(&[("t", &["a"])]);
     let secs = Duration::from_secs;
     let planned = InitialForecast { expected: secs(725), low: secs(600), high: secs(850) };
-    script
-        .at(5.0)
-        .prepared(0, 4, 0, 700)
-        .push_event(EventKind::TargetPlanned { target: TargetId(0), planned });
+    script.at(5.0).prepared(0, 4, 0, 700).push_event(EventKind::TargetPlanned {
+        idle_waits: None,
+        target: TargetId(0),
+        planned,
+    });
     script.session(1, 0, 0, 2).pass(1, 4);
     assert!(!summary(&script.status(), Style::PLAIN).contains("estimated"));
     let (target, verdict) = (TargetId(0), Verdict::Passed);

@@ -13,10 +13,13 @@ use multibeam_forecast::{
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
 use multibeam_model::event::EventKind;
+use multibeam_model::idle_waits::are_skipped;
 use multibeam_model::load::{HostId, Load};
 use multibeam_model::plan::{InitialForecast, TargetPlan};
+use multibeam_model::run::TargetSpec;
 use multibeam_model::timeline::{PlannedSpan, Timeline};
-use multibeam_model::{ClusterId, Moment, TargetId};
+use multibeam_model::worker_options::runs_as_ginkgo;
+use multibeam_model::{ClusterId, GroupId, Moment, TargetId};
 use multibeam_rt::background::Priority;
 use multibeam_sched::Scheduler;
 
@@ -24,7 +27,7 @@ use super::ActiveRun;
 use crate::effects::Effect;
 use crate::plan::{
     container_numbers, has_mostly_guessed_durations, relative_duration_spreads, specs_of_group,
-    target_hints,
+    target_hints, with_skipped_waits,
 };
 
 /// The minimum interval between forecasts of the remaining time.
@@ -41,13 +44,19 @@ const MAX_DOUBLED_PAUSE: Duration = Duration::from_secs(15);
 /// With this many groups, a forecast takes seconds.
 const LARGE_RUN_GROUPS: usize = 50_000;
 
+/// A saving of `--skip-idle-waits` that is worth telling.
+const MIN_SAVING: Duration = Duration::from_secs(60);
+
+/// The plan and the overlapping group that targets would have with `--skip-idle-waits`.
+type SkippedWaits = Vec<(TargetPlan, Option<GroupId>)>;
+
 /// A forecast to compute.
 #[derive(Debug)]
 pub(crate) enum ForecastRequest {
     /// When each group of specs should run. Needs only one simulation, so it finishes in time even for a short run.
     Schedule(Arc<Scenario>, Environment),
     /// How long the whole run should take, with a range. Needs many simulations.
-    TotalDuration(Arc<Scenario>, Environment, SimulatedRun),
+    TotalDuration(Arc<Scenario>, Environment, SimulatedRun, SkippedWaits),
     /// How long the run will still take.
     Remaining {
         /// A copy of the scheduler in its current state.
@@ -67,8 +76,8 @@ pub(crate) enum ForecastRequest {
 pub(crate) enum Forecast {
     /// When each group should run.
     Schedule(SimulatedRun),
-    /// How long each target should take.
-    TotalDuration(BTreeMap<TargetId, InitialForecast>),
+    /// How long each target should take, and how long with `--skip-idle-waits`, if that is worth telling.
+    TotalDuration(BTreeMap<TargetId, InitialForecast>, BTreeMap<TargetId, Duration>),
     /// How long each target will still take.
     Remaining(BTreeMap<TargetId, Duration>),
 }
@@ -78,6 +87,7 @@ pub(crate) enum Forecast {
 pub(super) struct Forecasts {
     scenario: Arc<Scenario>,
     environment: Environment,
+    skipped_waits: SkippedWaits,
     /// The next initial forecast to compute, if any.
     next_initial: Option<InitialForecastStage>,
     /// When each group should run.
@@ -121,9 +131,12 @@ impl ForecastRequest {
             Self::Schedule(scenario, environment) => {
                 Forecast::Schedule(environment.expected_run(&scenario).unwrap_or_default())
             }
-            Self::TotalDuration(scenario, environment, schedule) => Forecast::TotalDuration(
-                environment.initial_forecasts_from(&scenario, &schedule).unwrap_or_default(),
-            ),
+            Self::TotalDuration(scenario, environment, schedule, skipped_waits) => {
+                Forecast::TotalDuration(
+                    environment.initial_forecasts_from(&scenario, &schedule).unwrap_or_default(),
+                    ends_with_skipped_waits(scenario, environment, &skipped_waits),
+                )
+            }
             Self::Remaining { scheduler, scenario, throughput, targets, now } => {
                 let mut remaining =
                     remaining_times(&throughput, &scheduler, &scenario, now).unwrap_or_default();
@@ -132,6 +145,24 @@ impl ForecastRequest {
             }
         }
     }
+}
+
+/// When the targets in `skipped_waits` would end.
+fn ends_with_skipped_waits(
+    mut scenario: Arc<Scenario>,
+    mut environment: Environment,
+    skipped_waits: &SkippedWaits,
+) -> BTreeMap<TargetId, Duration> {
+    if skipped_waits.is_empty() {
+        return BTreeMap::new();
+    }
+    for (plan, overlapping) in skipped_waits {
+        Arc::make_mut(&mut scenario).targets[plan.target.0 as usize].plan.clone_from(plan);
+        environment.hints.entry(plan.target).or_default().overlapping = *overlapping;
+    }
+    let mut ends = environment.expected_run(&scenario).unwrap_or_default().ends;
+    ends.retain(|id, _| skipped_waits.iter().any(|(plan, _)| plan.target == *id));
+    ends
 }
 
 impl Forecasts {
@@ -143,6 +174,7 @@ impl Forecasts {
         Self {
             scenario,
             environment,
+            skipped_waits: Vec::new(),
             next_initial,
             schedule: Vec::new(),
             guessed_targets: BTreeSet::new(),
@@ -158,9 +190,12 @@ impl Forecasts {
             InitialForecastStage::Schedule => {
                 ForecastRequest::Schedule(scenario, self.environment.clone())
             }
-            InitialForecastStage::TotalDuration(schedule) => {
-                ForecastRequest::TotalDuration(scenario, self.environment.clone(), schedule)
-            }
+            InitialForecastStage::TotalDuration(schedule) => ForecastRequest::TotalDuration(
+                scenario,
+                self.environment.clone(),
+                schedule,
+                std::mem::take(&mut self.skipped_waits),
+            ),
         })
     }
 
@@ -185,9 +220,10 @@ impl Forecasts {
                     |(id, end)| (id, InitialForecast { expected: end, low: end, high: end });
                 return Some(Forecast::TotalDuration(
                     schedule.ends.into_iter().map(planned).collect(),
+                    BTreeMap::new(),
                 ));
             }
-            Forecast::TotalDuration(_) => {}
+            Forecast::TotalDuration(..) => {}
             Forecast::Remaining(_) => {
                 self.next_due = now + (pause * 2).clamp(MIN_INTERVAL, MAX_DOUBLED_PAUSE).max(pause)
             }
@@ -209,11 +245,7 @@ impl Forecasts {
         self.environment.hosts.insert(cluster, host);
     }
 
-    pub(super) fn set_target_plan(
-        &mut self,
-        plan: &TargetPlan,
-        spread: BTreeMap<multibeam_model::GroupId, f64>,
-    ) {
+    pub(super) fn set_target_plan(&mut self, plan: &TargetPlan, spread: BTreeMap<GroupId, f64>) {
         let scenario = Arc::make_mut(&mut self.scenario);
         if let Some(target) = scenario.targets.get_mut(plan.target.0 as usize) {
             target.plan = plan.clone();
@@ -230,6 +262,18 @@ impl ActiveRun {
         self.forecasts
             .guessed_targets
             .extend(has_mostly_guessed_durations(catalog, durations).then_some(plan.target));
+        let could_skip_waits =
+            |target: &TargetSpec| !are_skipped(&target.suite) && !runs_as_ginkgo(&target.suite);
+        if !self.spec.certified
+            && catalog.is_kubernetes()
+            && self.spec.targets.get(plan.target.0 as usize).is_some_and(could_skip_waits)
+        {
+            let quicker = with_skipped_waits(plan, catalog);
+            let overlapping = catalog.overlapping_group();
+            self.forecasts.skipped_waits.extend(
+                (quicker != *plan || overlapping.is_some()).then_some((quicker, overlapping)),
+            );
+        }
         let hints = target_hints(catalog, durations);
         self.scheduler.set_hints(plan.target, hints.clone());
         self.scheduler.set_containers(plan.target, container_numbers(catalog, plan));
@@ -307,7 +351,9 @@ impl ActiveRun {
             .on_finished(forecast, cpu_time, now)
             .filter(|_| !self.has_published_end())
         {
-            Some(Forecast::TotalDuration(targets)) => self.show_initial_forecasts(targets),
+            Some(Forecast::TotalDuration(targets, quicker)) => {
+                self.show_initial_forecasts(targets, &quicker)
+            }
             Some(Forecast::Remaining(targets)) => {
                 for (target, remaining) in targets {
                     self.publish(EventKind::Outlook { target, left: remaining });
@@ -317,7 +363,11 @@ impl ActiveRun {
         }
     }
 
-    fn show_initial_forecasts(&mut self, mut targets: BTreeMap<TargetId, InitialForecast>) {
+    fn show_initial_forecasts(
+        &mut self,
+        mut targets: BTreeMap<TargetId, InitialForecast>,
+        with_skipped_waits: &BTreeMap<TargetId, Duration>,
+    ) {
         // A refused target has no plan, and no forecast.
         targets.retain(|id, _| self.catalog_of(*id).is_some());
         for (id, planned) in &mut targets {
@@ -328,7 +378,10 @@ impl ActiveRun {
         let records = targets.iter().map(|(id, planned)| plan_command(*id, *planned)).collect();
         self.queue_effect(Effect { best_effort_commands: records, ..Effect::default() });
         for (target, planned) in targets {
-            self.publish(EventKind::TargetPlanned { target, planned });
+            let saved =
+                with_skipped_waits.get(&target).map(|end| planned.expected.saturating_sub(*end));
+            let idle_waits = saved.filter(|saved| *saved >= MIN_SAVING);
+            self.publish(EventKind::TargetPlanned { target, planned, idle_waits });
         }
     }
 }
@@ -380,7 +433,9 @@ mod tests {
         assert!(forecasts.on_finished(schedule, Duration::ZERO, at(0)).is_none());
         assert_eq!(forecasts.schedule.len(), 3);
         let results = run_initial_forecasts(&mut forecasts);
-        let [Some(Forecast::TotalDuration(targets))] = &results[..] else { panic!("{results:?}") };
+        let [Some(Forecast::TotalDuration(targets, _))] = &results[..] else {
+            panic!("{results:?}")
+        };
         assert!(targets[&TargetId(0)].low < targets[&TargetId(0)].high);
         let mut recovered = Forecasts::new(scenario_with_groups(3), Environment::default(), true);
         assert!(recovered.take_initial_request().is_none(), "only a part is left");
@@ -392,7 +447,7 @@ mod tests {
         forecasts.guessed_targets.insert(TargetId(0));
         let results = run_initial_forecasts(&mut forecasts);
         assert!(
-            matches!(&results[..], [Some(Forecast::TotalDuration(of))] if of.len() == 1),
+            matches!(&results[..], [Some(Forecast::TotalDuration(of, _))] if of.len() == 1),
             "{results:?}"
         );
     }
@@ -402,7 +457,7 @@ mod tests {
         let mut forecasts = Forecasts::new(scenario_with_groups(3), Environment::default(), false);
         assert_eq!(run_initial_forecasts(&mut forecasts).len(), 2);
         forecasts.on_finished(
-            Forecast::TotalDuration(BTreeMap::new()),
+            Forecast::TotalDuration(BTreeMap::new(), BTreeMap::new()),
             Duration::from_secs(1),
             at(0),
         );

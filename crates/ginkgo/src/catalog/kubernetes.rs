@@ -1,11 +1,14 @@
 //! Scheduling constraints of Kubernetes' e2e suite that Ginkgo's decorators do not express.
 
+use multibeam_model::GroupId;
+use multibeam_model::idle_waits::OVERLAPPING_SPEC;
 use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::run::{DisruptiveSpecs, SuiteSpec};
 use multibeam_model::spec_text::is_disruptive;
 use multibeam_text::count;
 
 use super::{Catalog, Placement, SpecIndex};
+use crate::argv::given::take_switch;
 
 /// The suite description of Kubernetes' e2e suite and its forks.
 pub const KUBERNETES_SUITE: &str = "Kubernetes e2e suite";
@@ -60,6 +63,27 @@ impl Catalog {
         let binds_pods =
             texts.iter().any(|text| POD_BINDING_SPECS.iter().any(|part| text.contains(part)));
         binds_pods.then_some(BuiltInLimit::BindsPods)
+    }
+
+    /// The group of [`OVERLAPPING_SPEC`], if it is selected, and nothing that it must not meet is.
+    pub fn overlapping_group(&self) -> Option<GroupId> {
+        let mut flags = OVERLAPPING_SPEC.disturbing_flags.iter();
+        let is_disturbing =
+            flags.any(|flag| take_switch(&mut self.arguments.clone(), &[flag]) == Some(true));
+        let selected = || self.specs.iter().filter(|spec| spec.is_selected());
+
+        let mut parallel =
+            selected().filter(|spec| matches!(spec.placement, Placement::Parallel(_)));
+        if !self.is_kubernetes()
+            || is_disturbing
+            || !parallel.all(|spec| spec.match_text().contains("[Conformance]"))
+        {
+            return None;
+        }
+        let spec = selected().find(|spec| spec.match_text().contains(OVERLAPPING_SPEC.text))?;
+        let Placement::Serial(group) = spec.placement else { return None };
+        let id = u32::try_from(self.groups.len()).ok()? + group.0;
+        (self.serial_groups[group.0 as usize].len() == 1).then_some(GroupId(id))
     }
 
     /// Whether a spec has its cluster to itself: it is serial, or in a disruptive group of Kubernetes' suite.

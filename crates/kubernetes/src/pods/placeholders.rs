@@ -89,14 +89,16 @@ impl PlaceholderPods {
         Ok(())
     }
 
-    /// Waits until the terminating namespaces of earlier specs have no more pods. Has no timeout, so the caller must
+    /// Waits until the terminating namespaces that a label selects have no more pods. Has no timeout, so the caller must
     /// apply one.
     ///
     /// # Errors
     /// If the cluster refuses a request.
-    pub async fn wait_for_earlier_pods_to_terminate(&self) -> Result<(), ClusterError> {
-        let (cluster, test_namespaces) =
-            (&self.cluster, ListParams::default().labels("e2e-framework"));
+    pub async fn wait_for_earlier_pods_to_terminate(
+        &self,
+        label: &str,
+    ) -> Result<(), ClusterError> {
+        let (cluster, test_namespaces) = (&self.cluster, ListParams::default().labels(label));
         let name_if_terminating = |namespace: Namespace| {
             namespace.metadata.deletion_timestamp.and(namespace.metadata.name)
         };

@@ -327,7 +327,8 @@ pub fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Times
     let unresponsive = unresponsive_workers(cluster, now);
     let cluster_sessions = || status.sessions.values().filter(|session| session.cluster == id);
     let of_target = |session: &&SessionStatus| session.target.0 as usize == target;
-    match (cluster_sessions().find(of_target), unresponsive) {
+    // A side session comes before the ordinary one.
+    match (cluster_sessions().rfind(of_target), unresponsive) {
         _ if cluster.given_up.is_some() => line.push(Role::Bad, "given up"),
         _ if cluster.unready => line.push(Role::Warn, "unavailable"),
         (_, Some((true, text))) => line.push(Role::Warn, &text),
@@ -347,7 +348,7 @@ pub fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Times
             }
         }
         (None, _) if cluster.workers.is_empty() => line.push(Role::Dim, "no worker"),
-        // A cluster has one session at a time.
+        // A cluster serves one target at a time.
         (None, _) => match cluster_sessions().next() {
             Some(other) => {
                 line.push(Role::Dim, "busy with ");

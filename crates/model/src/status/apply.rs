@@ -189,7 +189,7 @@ impl RunStatus {
                     target.replace_counts(counted);
                 }
             }
-            EventKind::TargetPlanned { target, planned } => {
+            EventKind::TargetPlanned { target, planned, .. } => {
                 if let Some(target) = self.target_mut(*target) {
                     target.planned = Some(*planned);
                 }

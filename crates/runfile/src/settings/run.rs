@@ -83,7 +83,7 @@ pub(crate) static RUN_SCHEMA: Object = Object {
         optional(
             "skipIdleWaits",
             Ty::Bool,
-            "Whether to skip the one-minute idle wait in some of Kubernetes' serial specs, using placeholder \
+            "Whether to save the idle waits of some of Kubernetes' serial specs, with one overlap and placeholder \
              pods. Not allowed in a certified run. Default false.",
         ),
         optional(

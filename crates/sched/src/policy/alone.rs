@@ -17,7 +17,7 @@ use crate::state::session::Session;
 use crate::tuning::SMALL_NODE_PODS;
 
 /// Whether the nodes have room for so few pods that concurrent specs could fill a node.
-fn has_small_nodes(capacity: Capacity) -> bool {
+pub(super) fn has_small_nodes(capacity: Capacity) -> bool {
     capacity.pods < capacity.nodes.saturating_mul(SMALL_NODE_PODS)
 }
 

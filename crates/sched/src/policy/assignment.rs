@@ -175,6 +175,6 @@ impl Run {
     fn is_worker_idle(&self, worker: &WorkerId) -> bool {
         let mut worker_processes =
             self.processes().filter(|(_, process)| process.worker == *worker);
-        worker_processes.all(|(_, process)| process.has_nothing_to_do())
+        worker_processes.all(|(session, process)| !session.is_side && process.has_nothing_to_do())
     }
 }

@@ -28,6 +28,7 @@ impl Run {
                 && !first.is_unknown_since_failover()
         };
         if session.is_lost()
+            || session.is_side
             || session.closing
             || session.skip_message.is_some()
             || session.phase == Phase::Serial
@@ -82,7 +83,7 @@ impl Run {
 
     /// The workers of a cluster that can take another process of a target, each with its number of free slots.
     pub(crate) fn free_slots(&self, target: TargetId, id: ClusterId) -> Vec<(u32, WorkerId)> {
-        let slot_holders = || self.processes_on(id).filter(|process| process.takes_slot());
+        let slot_holders = || self.slot_holders(id);
         // Fast path: usually every slot is taken, and counting per worker is unnecessary.
         let slots: usize = self.workers_on(id).map(|(_, worker)| worker.slots as usize).sum();
         if slot_holders().filter(|process| !process.is_unknown_since_failover()).count() >= slots {
@@ -104,6 +105,19 @@ impl Run {
         self.workers_on(id).filter_map(free).collect()
     }
 
+    /// The processes that occupy a slot. That of a side session keeps it while it waits for the other session.
+    fn slot_holders(&self, id: ClusterId) -> impl Iterator<Item = &Process> {
+        self.sessions_on(id).flat_map(|session| {
+            session.processes.values().filter(|process| session.is_side || process.takes_slot())
+        })
+    }
+
+    /// How many more processes of a target a cluster can take.
+    pub(crate) fn count_free_slots(&self, target: TargetId, id: ClusterId) -> u32 {
+        let free = self.free_slots(target, id).into_iter().map(|(free, _)| free);
+        free.fold(0, u32::saturating_add).min(self.additional_processes_allowed(id))
+    }
+
     /// The worker of a cluster with the most free slots for a target.
     pub(crate) fn worker_with_free_slot(
         &self,
@@ -118,7 +132,7 @@ impl Run {
     pub(crate) fn additional_processes_allowed(&self, id: ClusterId) -> u32 {
         let Some(limit) = self.limits.concurrency.per_cluster else { return u32::MAX };
         // Count processes by session, because after a coordinator failover some workers may not have reconnected yet.
-        let taken = self.processes_on(id).filter(|process| process.takes_slot()).count();
+        let taken = self.slot_holders(id).count();
         limit.saturating_sub(u32::try_from(taken).unwrap_or(u32::MAX))
     }
 

@@ -133,7 +133,10 @@ impl Run {
             self.sessions_of(declining_session.target)
                 .any(|peer| self.takes_parallel_groups(peer) && peer.active_process_count() > 0)
         };
-        let sessions = self.sessions.values().filter(|session| session.declines_parallel_groups);
+        let sessions = self
+            .sessions
+            .values()
+            .filter(|session| session.declines_parallel_groups && !session.is_side);
         let returning = sessions.filter(|candidate| {
             !self.has_serial_groups_left(candidate) || !has_working_peer(candidate)
         });

@@ -12,6 +12,7 @@ use multibeam_model::event::Phase;
 use multibeam_model::{ClusterId, ProcessId, TargetId};
 
 use super::division::longest_serial_share_time;
+use crate::state::cluster::Cluster;
 use crate::state::pool::GroupRank;
 use crate::state::process::Process;
 use crate::state::run::Run;
@@ -40,7 +41,7 @@ impl Run {
         }
         let state = &self.targets[&target];
         let is_free = |id: &&ClusterId| {
-            self.clusters.get(id).is_some_and(|cluster| cluster.session.is_none())
+            self.clusters.get(id).is_some_and(Cluster::is_free)
                 && self.can_serve_target(target, **id)
                 && !state.availability.is_quarantine_enforced(**id)
                 && self.worker_with_free_slot(target, **id).is_some()

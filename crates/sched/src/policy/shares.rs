@@ -7,6 +7,7 @@ use std::time::Duration;
 use multibeam_model::{ClusterId, GroupId, TargetId};
 
 use super::division::{ClusterLoad, first_cluster_serial_share};
+use crate::state::cluster::Cluster;
 use crate::state::group::Group;
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -157,7 +158,7 @@ impl Run {
         };
         let is_first_round = is_new(cluster) && is_new(other);
         let is_running = self.sessions_of(id).any(|session| session.cluster == other);
-        let is_free = self.clusters.get(&other).is_some_and(|c| c.session.is_none());
+        let is_free = self.clusters.get(&other).is_some_and(Cluster::is_free);
         let can_start = is_free && self.worker_with_free_slot(id, other).is_some();
         self.can_serve_target(id, other) && (is_first_round || is_running || can_start)
     }

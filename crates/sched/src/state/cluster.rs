@@ -24,6 +24,8 @@ pub(crate) struct Cluster {
     pub(crate) expected_slots: u32,
     /// The cluster's open session.
     pub(crate) session: Option<SessionId>,
+    /// The session that runs one serial group beside it. It may outlast the other.
+    pub(crate) side_session: Option<SessionId>,
     /// The last session that each target had here, so that targets take turns.
     pub(crate) last_session_by_target: BTreeMap<TargetId, SessionId>,
     /// Clean-ups to do, by the process that left something behind.
@@ -72,6 +74,11 @@ pub(crate) struct Worker {
 impl Cluster {
     pub(crate) fn new(name: String) -> Self {
         Self { name, ..Self::default() }
+    }
+
+    /// Whether no session is open.
+    pub(crate) fn is_free(&self) -> bool {
+        self.session.is_none() && self.side_session.is_none()
     }
 
     /// Whether the cluster's API server answers.

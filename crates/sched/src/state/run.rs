@@ -163,13 +163,22 @@ impl Run {
         ids.filter_map(|id| self.workers.get_key_value(id))
     }
 
-    /// The session that is open on a cluster.
+    /// The session that is open on a cluster, other than a side session.
     pub(crate) fn session_on(&self, cluster: ClusterId) -> Option<&Session> {
         self.sessions.get(&self.clusters.get(&cluster)?.session?)
     }
 
+    pub(crate) fn sessions_on(&self, cluster: ClusterId) -> impl Iterator<Item = &Session> {
+        let ids = self
+            .clusters
+            .get(&cluster)
+            .into_iter()
+            .flat_map(|state| [state.session, state.side_session]);
+        ids.filter_map(|id| self.sessions.get(&id?))
+    }
+
     pub(crate) fn processes_on(&self, cluster: ClusterId) -> impl Iterator<Item = &Process> {
-        self.session_on(cluster).into_iter().flat_map(|session| session.processes.values())
+        self.sessions_on(cluster).flat_map(|session| session.processes.values())
     }
 
     /// The process of an attempt, if it is live.

@@ -25,6 +25,8 @@ pub(crate) struct Session {
     pub(crate) id: SessionId,
     pub(crate) target: TargetId,
     pub(crate) cluster: ClusterId,
+    /// Whether it runs one serial group beside another session; see `policy::overlap`.
+    pub(crate) is_side: bool,
     /// The process total that was announced to the session's process 1.
     pub(crate) parallel_total: u32,
     /// Every process number that was used so far.
@@ -114,6 +116,7 @@ impl Session {
             id,
             target,
             cluster,
+            is_side: false,
             parallel_total: 0,
             process_numbers: BTreeMap::new(),
             processes: BTreeMap::new(),
@@ -140,6 +143,11 @@ impl Session {
             before_suite_stalled: false,
             after_suite_stalled: false,
         }
+    }
+
+    /// Makes it a side session. Its suite nodes only repeat those of the other session.
+    pub(crate) fn make_side(&mut self) {
+        (self.is_side, self.declines_parallel_groups, self.repeats_suite) = (true, true, true);
     }
 
     /// Handles the loss of process 1. The session is lost too, unless the before-suite is over or its result is known.

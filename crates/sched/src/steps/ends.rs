@@ -47,6 +47,7 @@ impl Run {
         if id.number.is_first()
             && (complete || outcome_is_recorded)
             && let Some((session, target)) = self.session_and_target_mut(id.session)
+            && !session.is_side
         {
             target.unfinished_suites.mark_finished(session.cluster);
             let times = &mut target.suite_node_times;
@@ -122,6 +123,7 @@ impl Run {
         if id.number.is_first() && !complete {
             session.lose_first_process();
             if (session.finished_attempts > 0 || !session.is_lost())
+                && !session.is_side
                 && let Some(target) = self.targets.get_mut(&session.target)
             {
                 target.unfinished_suites.mark_unfinished(session.cluster);

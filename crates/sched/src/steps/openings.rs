@@ -1,7 +1,7 @@
 //! Opens sessions (Ginkgo runs of one target on one cluster) on free clusters, and starts their processes.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeSet, BinaryHeap};
 
 use multibeam_model::command::Decision;
 use multibeam_model::event::EventKind;
@@ -19,7 +19,7 @@ impl Run {
     pub(super) fn open_sessions(&mut self) {
         for cluster in Vec::from_iter(self.clusters.keys().copied()) {
             let state = &self.clusters[&cluster];
-            if state.session.is_some() || !state.is_usable() {
+            if !state.is_free() || !state.is_usable() {
                 continue;
             }
             let mut candidates: Vec<(Option<SessionId>, TargetId)> = self
@@ -48,7 +48,7 @@ impl Run {
         if free_slots.is_empty() {
             return false;
         }
-        let (serial_share, parallel_groups) = if runs_groups {
+        let (mut serial_share, parallel_groups) = if runs_groups {
             (
                 self.choose_serial_share(target, cluster),
                 self.count_unclaimed_groups(target, cluster),
@@ -69,8 +69,12 @@ impl Run {
             && (self.runs_serial_first(target, cluster)
                 || self.should_run_only_serial_groups(target, cluster, &serial_share));
         let parallel_groups = if is_serial_only { 0 } else { parallel_groups };
-        let id = SessionId(self.next_session);
-        self.next_session += 1;
+        let overlapping =
+            self.group_to_overlap(target, cluster, &serial_share).filter(|_| parallel_groups > 0);
+        serial_share.retain(|group| Some(*group) != overlapping);
+        // A side session has the lower id: of a cluster's sessions, the last one tells whether its suite was completed.
+        let side = overlapping.map(|group| (self.new_session_id(), group));
+        let id = self.new_session_id();
         serial_share
             .iter()
             .for_each(|group| self.target_mut(target).add_to_serial_share(*group, id));
@@ -80,7 +84,8 @@ impl Run {
         }
         let session = Session::new(id, target, cluster, serial_share);
         let needed = parallel_groups.min(self.processes_to_start(&session).unwrap_or(usize::MAX));
-        let max_processes = needed.min(self.additional_processes_allowed(cluster) as usize).max(1);
+        let slots = self.count_free_slots(target, cluster) - u32::from(side.is_some());
+        let max_processes = needed.min(slots as usize).max(1);
         let workers = spread_over_workers(free_slots, max_processes);
         let processes = u32::try_from(workers.len()).unwrap_or(u32::MAX);
         // A before-suite may prepare something for each process number, so the total includes processes that start
@@ -96,7 +101,13 @@ impl Run {
                 ..session
             },
         );
-        let mut decisions = vec![Decision::OpenSession { session: id, target, cluster }];
+        let mut decisions = Vec::from_iter(
+            side.iter().map(|(side, _)| *side).chain([id]).map(|session| Decision::OpenSession {
+                session,
+                target,
+                cluster,
+            }),
+        );
         let mut orders = Vec::new();
         for (number, worker) in (1..).map(ProcessNumber).zip(&workers) {
             let (decision, order) = self.new_process(id, number, worker);
@@ -105,7 +116,31 @@ impl Run {
         }
         self.outputs.push(Output::Commit { decisions, then: orders });
         self.emit(EventKind::SessionOpened { session: id, target, cluster, processes });
+        if let Some((id, group)) = side {
+            self.start_side_session(Session::new(id, target, cluster, BTreeSet::from([group])));
+        }
         true
+    }
+
+    fn new_session_id(&mut self) -> SessionId {
+        self.next_session += 1;
+        SessionId(self.next_session - 1)
+    }
+
+    /// Starts the process of a side session, after those of the other session, whose process 1 probes the cluster.
+    fn start_side_session(&mut self, mut session: Session) {
+        let (id, target, cluster) = (session.id, session.target, session.cluster);
+        session.make_side();
+        session
+            .serial_share
+            .iter()
+            .for_each(|group| self.target_mut(target).add_to_serial_share(*group, id));
+        self.clusters.entry(cluster).and_modify(|state| state.side_session = Some(id));
+        self.sessions.insert(id, session);
+        self.emit(EventKind::SessionOpened { session: id, target, cluster, processes: 1 });
+        if let Some(worker) = self.worker_with_free_slot(target, cluster) {
+            self.start_process(id, ProcessNumber::FIRST, &worker);
+        }
     }
 
     /// Starts more processes in open sessions that have both waiting groups and free slots. This happens after a

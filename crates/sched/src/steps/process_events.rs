@@ -207,7 +207,7 @@ impl Run {
             session.skip_message.get_or_insert_default();
         } else if state.is_failure() {
             let exclusion = Exclusion::BeforeSuite(format!("its {node} ended as {state}"));
-            if target.halt_mode().is_none() {
+            if target.halt_mode().is_none() && !session.is_side {
                 target.excluded_clusters.entry(session.cluster).or_insert(exclusion);
             }
         } else if is_before_suite {

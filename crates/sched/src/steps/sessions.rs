@@ -13,7 +13,7 @@ use crate::messages::{Order, Output};
 use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
 use crate::state::session::{BeforeSuiteState, Session};
-use crate::state::target::Exclusion;
+use crate::state::target::{Exclusion, Target};
 use crate::tuning::MAX_UNPRODUCTIVE_STARTS;
 
 impl Run {
@@ -66,6 +66,9 @@ impl Run {
         }
         let runs_share =
             !is_stopped && !first_process.is_skipping() && self.is_session_active(session);
+        if runs_share && self.waits_for_other_session(session) {
+            return;
+        }
         if runs_share && self.has_stale_serial_share(session) {
             // Process 1 was started with serial groups that have since finished or moved elsewhere. Replace it with a
             // new process 1, which runs only the remaining groups.
@@ -150,6 +153,7 @@ impl Run {
             && session.before_suite == BeforeSuiteState::Done
             && !first_process.finished
             && !session.closing
+            && !session.is_side
             && has_work
             && self.is_session_active(session)
             && let Some(worker) = self.worker_with_free_slot(target, cluster)
@@ -177,22 +181,12 @@ impl Run {
         self.pass_schedule.needs_full_pass = true;
         if let Some(cluster) = self.clusters.get_mut(&session.cluster) {
             cluster.session.take_if(|open| *open == id);
+            cluster.side_session.take_if(|open| *open == id);
         }
         let target = self.target_mut(session.target);
         session.serial_share.iter().for_each(|group| target.remove_from_serial_share(*group, id));
-        if session.process_numbers.get(&ProcessNumber::FIRST).is_some_and(|first| first.finished) {
-            target.unfinished_suites.completed.insert(session.cluster);
-        }
-        // Count the sessions in a row whose processes ended without getting anything done.
-        let unproductive_sessions =
-            target.unproductive_sessions.entry(session.cluster).or_default();
-        if session.finished_attempts > 0 {
-            *unproductive_sessions = 0;
-        } else if session.unproductive_exits > 0 {
-            *unproductive_sessions += 1;
-        }
-        if let Some(exclusion) = cluster_exclusion(&session, *unproductive_sessions) {
-            target.excluded_clusters.entry(session.cluster).or_insert(exclusion);
+        if !session.is_side {
+            record_session_end(target, &session);
         }
         if lost && session.has_failed_suite_node {
             let name = &self.clusters[&session.cluster].name;
@@ -203,6 +197,23 @@ impl Run {
         }
         self.commit(vec![Decision::CloseSession { session: id, lost }]);
         self.emit(EventKind::SessionClosed { session: id, lost });
+    }
+}
+
+/// Records what a closed session shows about its target on its cluster.
+fn record_session_end(target: &mut Target, session: &Session) {
+    if session.process_numbers.get(&ProcessNumber::FIRST).is_some_and(|first| first.finished) {
+        target.unfinished_suites.completed.insert(session.cluster);
+    }
+    // Count the sessions in a row whose processes ended without getting anything done.
+    let unproductive_sessions = target.unproductive_sessions.entry(session.cluster).or_default();
+    if session.finished_attempts > 0 {
+        *unproductive_sessions = 0;
+    } else if session.unproductive_exits > 0 {
+        *unproductive_sessions += 1;
+    }
+    if let Some(exclusion) = cluster_exclusion(session, *unproductive_sessions) {
+        target.excluded_clusters.entry(session.cluster).or_insert(exclusion);
     }
 }
 

@@ -63,6 +63,11 @@ impl Run {
                 .then_some((StopMode::Interrupt, StopReason::SessionUnusable));
         }
         match target.excluded_clusters.get(&session.cluster) {
+            // Its own before-suite may have passed.
+            Some(_) if session.is_side && target.halt_mode() <= Some(HaltMode::Drain) => {
+                return (!is_tearing_down)
+                    .then_some((StopMode::Interrupt, StopReason::SessionUnusable));
+            }
             // After a failed or skipped before-suite, Ginkgo skips all specs anyway. An interrupt would only disturb
             // the clean-up.
             Some(Exclusion::BeforeSuite(_) | Exclusion::Skipped(_))

@@ -50,7 +50,11 @@ impl Run {
         let (target, cluster) = (recovered.target, recovered.cluster);
         let state = self.clusters.get_mut(&cluster).filter(|_| self.targets.contains_key(&target));
         let Some(state) = state else { return };
-        state.session = Some(id);
+        // Of two sessions on a cluster, the side session has the lower id.
+        state.side_session = state.session.replace(id);
+        if let Some(side) = state.side_session.and_then(|side| self.sessions.get_mut(&side)) {
+            side.make_side();
+        }
         let first = recovered.processes.iter().rfind(|(id, _)| id.number.is_first());
         let share = first.into_iter().flat_map(|(_, process)| &process.share).copied().collect();
         let mut session = Session::new(id, target, cluster, share);

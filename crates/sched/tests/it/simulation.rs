@@ -68,6 +68,7 @@ fn slow_rules_hold_under_faults() {
         "lost: process",
         "lost: worker",
         "others beside a full tag limit",
+        "overlapped",
         "passed",
         "process 1 again",
         "process again",

@@ -26,7 +26,7 @@ use crate::blocking;
 /// reports are truncated. Once the total reaches twice this limit, further reports are dropped.
 const MAX_UNTRUNCATED_BYTES: usize = 64 << 20;
 
-/// The reports of each run's current session. A cluster runs one session at a time.
+/// The reports of each run's current session. A side session has only a process 1, and needs none.
 #[derive(Debug, Default)]
 pub(super) struct EndReports {
     aggregators: Option<Replicas>,
@@ -63,6 +63,9 @@ impl EndReports {
         let mut runs = self.runs();
         let empty = || SessionReports { session: process.session, reports: Vec::new(), bytes: 0 };
         let session_reports = runs.entry(run.clone()).or_insert_with(empty);
+        if session_reports.session > process.session && process.number.is_first() {
+            return;
+        }
         if session_reports.session != process.session {
             *session_reports = empty();
         }

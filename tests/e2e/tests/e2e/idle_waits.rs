@@ -4,7 +4,8 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use multibeam_apiserver::Reply;
-use multibeam_e2e::{ProgramOutput, Scratch, suites};
+use multibeam_e2e::{Program, ProgramOutput, Scratch, suites, wait_for};
+use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::support::lab::{Cluster, Lab};
@@ -17,16 +18,21 @@ const PODS: &str = "/api/v1/namespaces/kube-system/pods";
 const EARLIER_PODS: &str = "/api/v1/namespaces/earlier/pods";
 
 fn multibeam(scratch: &Scratch, cluster: &Cluster<'_>, args: &[&str]) -> ProgramOutput {
+    start(scratch, cluster, args).wait()
+}
+
+fn start(scratch: &Scratch, cluster: &Cluster<'_>, args: &[&str]) -> Program {
     let node = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
     cluster.server.objects(|objects| objects.put("/api/v1/nodes/west-1", node));
     let script = format!(
-        "#!/bin/sh\ncase $* in *--list-images*) exec echo mirror.example/pause:3.10;; esac\nSHAPED_SCALE=1000 exec {} \"$@\"\n",
+        "#!/bin/sh\ncase $* in *--list-images*) exec echo mirror.example/pause:3.10;; esac\nfor word; do shift; [ \"$word\" = --clean-start ] || set -- \"$@\" \"$word\"; done\nSHAPED_SCALE=1000 exec {} \"$@\"\n",
         suites::shaped(suites::KUBERNETES).display()
     );
     let suite = scratch.write("e2e.test", &script);
     fs::set_permissions(&suite, Permissions::from_mode(0o755)).unwrap();
     let [suite, kubeconfig] = [&suite, &cluster.kubeconfig].map(|path| path.to_str().unwrap());
-    scratch.run([args, &["--suite", suite, "--kubeconfig", kubeconfig]].concat())
+    scratch
+        .start([&args[..1], &["--suite", suite, "--kubeconfig", kubeconfig], &args[1..]].concat())
 }
 
 #[test]
@@ -106,4 +112,104 @@ fn slow_without_permission_to_create_placeholders_the_run_warns_once_and_continu
         .expect(3)
         .stderr;
     assert!(refusal.contains("a certified run cannot skip idle waits"), "{refusal}");
+}
+
+const HOST_PORT: &str = "exists conflict between pods with same hostPort";
+const WAITING_PODS: &str = "/api/v1/namespaces/sched-pred-1/pods";
+
+/// Starts the host port spec, another serial spec, and a parallel one. All wait at their gates.
+fn start_gated(scratch: &Scratch, cluster: &Cluster<'_>, flags: &[&str]) -> Program {
+    let focus = format!(
+        "--focus={HOST_PORT}|should patch a Namespace|should not schedule jobs when suspended"
+    );
+    let gate = format!("--env=SHAPED_GATE={}", scratch.path().join("gate").display());
+    start(
+        scratch,
+        cluster,
+        &[&["run", "--json", "--no-probe", "--processes=4", &focus, &gate], flags].concat(),
+    )
+}
+
+/// The events that say that a spec has started or ended, such as `spec-done host port`.
+fn spec_events(stdout: &str) -> Vec<String> {
+    let events = stdout.lines().filter_map(|line| {
+        let event = ["spec-started", "spec-done"].into_iter().find(|name| line.contains(name))?;
+        let specs = [
+            (HOST_PORT, "host port"),
+            ("patch a Namespace", "serial"),
+            ("when suspended", "parallel"),
+        ];
+        let (_, spec) = specs.into_iter().find(|(text, _)| line.contains(text))?;
+        Some(format!("{event} {spec}"))
+    });
+    events.collect()
+}
+
+#[test]
+fn slow_the_host_port_spec_runs_beside_parallel_specs_and_before_all_serial_ones() {
+    for (failing, status) in [("nothing", 0), (HOST_PORT, 1)] {
+        let (lab, scratch) = (Lab::new(), Scratch::new());
+        let cluster = lab.cluster("west");
+        let run = start_gated(&scratch, &cluster, &[FLAG, &format!("--env=SHAPED_FAIL={failing}")]);
+        wait_for("both specs", || (spec_events(&run.stdout()).len() == 2).then_some(()));
+        cluster.server.objects(|objects| {
+            let metadata = json!({"labels": {"e2e-framework": "sched-pred"}, "deletionTimestamp": "2026-01-01T00:00:00Z"});
+            objects.put("/api/v1/namespaces/sched-pred-1", json!({"metadata": metadata}));
+            objects.put(&format!("{WAITING_PODS}/pod4"), json!({}));
+        });
+        scratch.open_gate();
+        let polls =
+            || cluster.server.log().iter().filter(|request| request.path == WAITING_PODS).count();
+        wait_for("the wait for the pod", || (polls() > 2).then_some(()));
+        let events = spec_events(&run.stdout());
+        assert!(
+            events.contains(&"spec-done host port".to_owned())
+                && !events.contains(&"spec-done serial".to_owned()),
+            "{events:?}"
+        );
+        cluster
+            .server
+            .objects(|objects| objects.all.retain(|path, _| !path.starts_with(WAITING_PODS)));
+        let _ = run.wait().expect(status);
+        let report = scratch.results().report("v1.36.2");
+        assert_eq!(
+            (report.count("passed"), report.count("failed")),
+            (3 - status as usize, status as usize)
+        );
+    }
+}
+
+#[test]
+fn slow_the_host_port_spec_waits_for_its_phase_if_it_may_not_overlap() {
+    for flags in [
+        &[][..],
+        &[FLAG, "--", "--clean-start"],
+        &[FLAG, "--env=SHAPED_EXTRA=1", "--focus=spec 00001 is never"],
+    ] {
+        let (lab, scratch) = (Lab::new(), Scratch::new());
+        let cluster = lab.cluster("west");
+        scratch.open_gate();
+        let stdout = start_gated(&scratch, &cluster, flags).wait().expect(0).stdout;
+        assert_eq!(stdout.matches("session-opened").count(), 1, "{flags:?}");
+    }
+}
+
+#[test]
+fn slow_a_run_that_is_stopped_during_the_overlap_resumes() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let cluster = lab.cluster("west");
+    let run = start_gated(&scratch, &cluster, &[FLAG]);
+    wait_for("both specs", || (spec_events(&run.stdout()).len() == 2).then_some(()));
+    run.signal(Signal::SIGINT);
+    let _ = run.wait().expect(2);
+    scratch.open_gate();
+    let _ = scratch.run(["run", "--resume"]).expect(0);
+    assert_eq!(scratch.results().report("v1.36.2").count("passed"), 3);
+}
+
+#[test]
+fn slow_a_run_that_cannot_be_certified_says_what_the_option_would_save() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let cluster = lab.cluster("west");
+    start_gated(&scratch, &cluster, &[]).wait_for_text(r#""idleWaits":"#);
 }

@@ -103,8 +103,17 @@ impl World {
                 continue;
             }
             if let Decision::OpenSession { session, target, cluster } = decision {
-                let shared = self.ledger.open.iter().any(|id| self.sessions[id].1 == *cluster);
-                assert!(!shared, "one session per cluster at a time");
+                let is_partner = |id: &multibeam_model::SessionId| {
+                    id.0 + 1 == session.0
+                        && self.sessions[id].0 == *target
+                        && self.overlapping.contains_key(target)
+                };
+                let shared = self
+                    .ledger
+                    .open
+                    .iter()
+                    .any(|id| self.sessions[id].1 == *cluster && !is_partner(id));
+                assert!(!shared, "one session per cluster at a time, and its side session");
                 if self.sessions.values().any(|existing| *existing == (*target, *cluster)) {
                     self.cover("session reopened");
                 }

@@ -41,11 +41,20 @@ impl World {
             let serial = self.scenario.groups[&other_attempt.target][&other_attempt.group]
                 .plan
                 .needs_exclusive_cluster();
-            assert!(
-                !plan.needs_exclusive_cluster(),
-                "serial {attempt} begins while {other_attempt} runs"
-            );
-            assert!(!serial, "{attempt} begins while serial {other_attempt} runs");
+            let is_listed =
+                |attempt: AttemptId| self.overlapping.get(&attempt.target) == Some(&attempt.group);
+            let may_overlap = attempt.target == other_attempt.target
+                && (is_listed(attempt) && !serial
+                    || is_listed(other_attempt) && !plan.needs_exclusive_cluster());
+            if may_overlap {
+                self.cover("overlapped");
+            } else {
+                assert!(
+                    !plan.needs_exclusive_cluster(),
+                    "serial {attempt} begins while {other_attempt} runs"
+                );
+                assert!(!serial, "{attempt} begins while serial {other_attempt} runs");
+            }
             let same = self.processes[&other].worker == worker;
             assert!(
                 !(same && must_run_alone),

@@ -105,6 +105,8 @@ pub(crate) struct World {
     pub(crate) leftovers: BTreeMap<ProcessId, AttemptId>,
     pub(crate) cancelled: bool,
     pub(crate) sessions: BTreeMap<SessionId, (TargetId, ClusterId)>,
+    /// For each target, the serial group that may run beside its parallel groups.
+    pub(crate) overlapping: BTreeMap<TargetId, multibeam_model::GroupId>,
     /// If this is set, the scheduler watches the health of clusters.
     pub(crate) cluster_fault: Option<ClusterFault>,
     /// The record that the latest coordinator read from the ledger.
@@ -119,6 +121,14 @@ impl World {
         // Half of the worlds defer full passes, like runs with many processes.
         world.events_per_full_pass = (seed % 2 == 1).then_some(seed as usize / 2 % 12);
         world.is_auto = seed % 5 == 4;
+        for (target, groups) in world.scenario.groups.iter_mut().filter(|_| seed.is_multiple_of(3))
+        {
+            if let Some(group) = groups.values_mut().find(|group| group.plan.serial) {
+                group.plan.expected += Duration::from_secs(60);
+                group.duration += Duration::from_secs(seed % 7 * 10);
+                world.overlapping.insert(*target, group.plan.id);
+            }
+        }
         world.start_scheduler(None);
         world
     }
@@ -126,6 +136,12 @@ impl World {
     /// Replaces the scheduler with a new one for the same run.
     pub(crate) fn start_scheduler(&mut self, recovered: Option<RecoveredRun>) {
         self.sched = Scheduler::new(self.scenario.config.clone(), recovered);
+        for (target, group) in &self.overlapping {
+            self.sched.set_hints(
+                *target,
+                multibeam_sched::Hints { overlapping: Some(*group), ..Default::default() },
+            );
+        }
         if self.cluster_fault.is_some() {
             for target in self.scenario.groups.keys() {
                 self.sched.enable_cluster_tracking(*target, BTreeSet::new(), self.record.as_ref());
@@ -170,6 +186,7 @@ impl World {
             running: BTreeMap::new(),
             cancelled: false,
             sessions: BTreeMap::new(),
+            overlapping: BTreeMap::new(),
             cluster_fault: None,
             record: None,
             scenario,

@@ -4,6 +4,8 @@
 //! The process is paused before such a spec, by withholding the answer to its request. It continues once the
 //! placeholder pods are running and the pods of earlier specs are deleted. The second condition matters because the
 //! skipped minute would have given those pods time to terminate. The placeholders are removed after the spec.
+//!
+//! Its first serial spec also waits for the pods of the spec that may have run beside the parallel ones.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -11,10 +13,10 @@ use std::time::Duration;
 use multibeam_ginkgo::protocol::Answer;
 use multibeam_kubernetes::ClusterError;
 use multibeam_kubernetes::pods::placeholders::PlaceholderPods;
-use multibeam_model::idle_waits::{IDLE_WAIT_TIME, are_skipped, has_idle_wait};
+use multibeam_model::idle_waits::{IDLE_WAIT_TIME, OVERLAPPING_SPEC, are_skipped, has_idle_wait};
 use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::{ProcessSupervisor, TaskOutcome};
 use crate::agent::probe::ProbeJob;
@@ -26,6 +28,12 @@ const START_TIMEOUT: Duration = IDLE_WAIT_TIME;
 /// How long to wait for the placeholders' removal after a process exits.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The label of all namespaces of specs.
+const TEST_NAMESPACES: &str = "e2e-framework";
+
+/// The pause after a failed attempt to list pods.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
 /// The placeholders of one suite process.
 #[derive(Debug, Default)]
 pub(in crate::agent) struct IdleWaitSkipper {
@@ -35,6 +43,7 @@ pub(in crate::agent) struct IdleWaitSkipper {
     /// The request whose answer is withheld, and the task that starts the placeholders.
     held: Option<(Ticket, AbortHandle)>,
     removals: JoinSet<()>,
+    has_started_serial_specs: bool,
 }
 
 /// Why waits cannot be skipped.
@@ -89,9 +98,17 @@ impl ProcessSupervisor {
             return;
         };
         skipper.remove_placeholders();
-        let next_has_wait =
-            driver.running_serial_spec().is_some_and(|spec| has_idle_wait(&spec.key.text));
-        if !next_has_wait || self.interrupted || job.target.placeholders_failed.load(Relaxed) {
+        let Some(next) = driver.running_serial_spec().filter(|_| !self.interrupted) else { return };
+        let is_first = !std::mem::replace(&mut skipper.has_started_serial_specs, true);
+        if !has_idle_wait(&next.key.text) || job.target.placeholders_failed.load(Relaxed) {
+            if is_first
+                && !next.key.text.contains(OVERLAPPING_SPEC.text)
+                && job.target.catalog.overlapping_group().is_some()
+            {
+                out.remove(index);
+                let task = self.cancellable_tasks.spawn_boxed(wait_for_overlapping_spec(job));
+                skipper.held = Some((ticket, task));
+            }
             return;
         }
         out.remove(index);
@@ -112,6 +129,25 @@ impl ProcessSupervisor {
     }
 }
 
+/// Waits until the pods of [`OVERLAPPING_SPEC`] are gone, or warns.
+async fn wait_for_overlapping_spec(job: ProbeJob) -> TaskOutcome {
+    let pods = PlaceholderPods::new(&job.cluster);
+    let wait = async {
+        while pods
+            .wait_for_earlier_pods_to_terminate(OVERLAPPING_SPEC.namespace_label)
+            .await
+            .is_err()
+        {
+            sleep(RETRY_PAUSE).await;
+        }
+    };
+    if timeout(IDLE_WAIT_TIME, wait).await.is_err() {
+        let cluster = job.cluster.name();
+        job.notices.warn(format!("pods of the host port spec may be left on {cluster}")).await;
+    }
+    TaskOutcome::PauseEnded
+}
+
 /// Starts the placeholders, and waits for the pods of earlier specs, but no longer than the spec would have waited.
 async fn start_placeholders(
     job: &ProbeJob,
@@ -122,14 +158,15 @@ async fn start_placeholders(
     let image = image.ok_or(PlaceholderError::NoImage)?;
     if !placeholders.has_capacity().await {
         // The previous spec's pods may be all that is using the capacity.
-        timeout(IDLE_WAIT_TIME, placeholders.wait_for_earlier_pods_to_terminate())
+        timeout(IDLE_WAIT_TIME, placeholders.wait_for_earlier_pods_to_terminate(TEST_NAMESPACES))
             .await
             .unwrap_or(Ok(()))?;
         if !placeholders.has_capacity().await {
             return Err(PlaceholderError::NoCapacity);
         }
     }
-    let earlier_pods = timeout(IDLE_WAIT_TIME, placeholders.wait_for_earlier_pods_to_terminate());
+    let earlier_pods =
+        timeout(IDLE_WAIT_TIME, placeholders.wait_for_earlier_pods_to_terminate(TEST_NAMESPACES));
     timeout(START_TIMEOUT, placeholders.start(image))
         .await
         .map_err(|_| PlaceholderError::StartTimeout)??;

@@ -73,11 +73,16 @@ impl ActiveRuns {
             notices: notices.clone(),
             events: worker_state.events.clone(),
         });
+        // The probe belongs to the ordinary session, which starts before a side session.
+        let is_side = self
+            .processes
+            .keys()
+            .any(|(other_run, other)| *other_run == run && other.session > process.session);
         let context = ProcessContext {
             directory,
             notices,
             idle_wait_skipper: process::idle_waits::IdleWaitSkipper::new(probe_job.clone()),
-            probes: ProbeScheduler::new(probe_job.clone()),
+            probes: ProbeScheduler::new(probe_job.clone().filter(|_| !is_side)),
             progress: ProgressResponder::new(
                 &worker_state,
                 &run,
