@@ -192,7 +192,12 @@ impl Narrator {
             }
             EventKind::PhaseBegan { session, phase } => {
                 let (target, cluster) = session_names(session).unwrap_or_else(fallback_names);
-                routine_note(&target, format!("{} on {cluster}", phase_text(*phase)?))
+                let text = match status.is_side_session(*session) {
+                    true => (*phase == Phase::Serial)
+                        .then_some("a waiting spec, beside the parallel ones,")?,
+                    false => phase_text(*phase)?,
+                };
+                routine_note(&target, format!("{text} on {cluster}"))
             }
             EventKind::SessionClosed { session, lost: true } => {
                 let (target, cluster) = session_names(session).unwrap_or_else(fallback_names);

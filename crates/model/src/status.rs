@@ -59,6 +59,12 @@ pub struct RunStatus {
 }
 
 impl RunStatus {
+    /// Whether a session runs one serial spec beside an earlier session on its cluster.
+    pub fn is_side_session(&self, id: SessionId) -> bool {
+        let cluster = self.sessions.get(&id).map(|session| session.cluster);
+        self.sessions.range(..id).any(|(_, earlier)| Some(earlier.cluster) == cluster)
+    }
+
     /// The spec that a process runs in an attempt.
     pub fn running(&self, process: ProcessId, attempt: AttemptId) -> Option<&RunningSpec> {
         let running = &self.sessions.get(&process.session)?.running;

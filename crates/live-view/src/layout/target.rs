@@ -327,13 +327,13 @@ pub fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Times
     let unresponsive = unresponsive_workers(cluster, now);
     let cluster_sessions = || status.sessions.values().filter(|session| session.cluster == id);
     let of_target = |session: &&SessionStatus| session.target.0 as usize == target;
-    // A side session comes before the ordinary one.
-    match (cluster_sessions().rfind(of_target), unresponsive) {
+    match (cluster_sessions().find(of_target), unresponsive) {
         _ if cluster.given_up.is_some() => line.push(Role::Bad, "given up"),
         _ if cluster.unready => line.push(Role::Warn, "unavailable"),
         (_, Some((true, text))) => line.push(Role::Warn, &text),
         (Some(session), unresponsive) => {
-            let (running, processes) = (session.running.len(), session.processes);
+            let running: usize = cluster_sessions().map(|session| session.running.len()).sum();
+            let processes: u32 = cluster_sessions().map(|session| session.processes).sum();
             line.push(Role::Plain, phase_label(session.phase));
             // `processes` is the session's initial count, and more may have started since. Omit it instead of printing
             // "6 of 4".

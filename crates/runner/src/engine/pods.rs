@@ -370,10 +370,9 @@ impl PodWorker {
         };
         let status = serde_json::from_slice::<RunStatus>(&status.into_inner().status_json);
         let mut sessions = status.iter().flat_map(|status| status.sessions.values());
-        sessions.any(|session| {
-            session.cluster == self.cluster
-                && matches!(session.phase, Phase::Draining | Phase::Serial)
-        })
+        // A second session on the cluster runs beside the parallel specs of the first.
+        let session = sessions.find(|session| session.cluster == self.cluster);
+        session.is_some_and(|session| matches!(session.phase, Phase::Draining | Phase::Serial))
     }
 }
 

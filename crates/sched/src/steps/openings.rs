@@ -6,7 +6,9 @@ use std::collections::{BTreeSet, BinaryHeap};
 use multibeam_model::command::Decision;
 use multibeam_model::event::EventKind;
 use multibeam_model::link::{ProcessOrder, StartProcess};
-use multibeam_model::{ClusterId, ProcessId, ProcessNumber, SessionId, TargetId, WorkerId};
+use multibeam_model::{
+    ClusterId, GroupId, ProcessId, ProcessNumber, SessionId, TargetId, WorkerId,
+};
 
 use crate::messages::{Order, Output};
 use crate::state::process::Process;
@@ -72,8 +74,6 @@ impl Run {
         let overlapping =
             self.group_to_overlap(target, cluster, &serial_share).filter(|_| parallel_groups > 0);
         serial_share.retain(|group| Some(*group) != overlapping);
-        // A side session has the lower id: of a cluster's sessions, the last one tells whether its suite was completed.
-        let side = overlapping.map(|group| (self.new_session_id(), group));
         let id = self.new_session_id();
         serial_share
             .iter()
@@ -84,7 +84,7 @@ impl Run {
         }
         let session = Session::new(id, target, cluster, serial_share);
         let needed = parallel_groups.min(self.processes_to_start(&session).unwrap_or(usize::MAX));
-        let slots = self.count_free_slots(target, cluster) - u32::from(side.is_some());
+        let slots = self.count_free_slots(target, cluster) - u32::from(overlapping.is_some());
         let max_processes = needed.min(slots as usize).max(1);
         let workers = spread_over_workers(free_slots, max_processes);
         let processes = u32::try_from(workers.len()).unwrap_or(u32::MAX);
@@ -101,23 +101,9 @@ impl Run {
                 ..session
             },
         );
-        let mut decisions = Vec::from_iter(
-            side.iter().map(|(side, _)| *side).chain([id]).map(|session| Decision::OpenSession {
-                session,
-                target,
-                cluster,
-            }),
-        );
-        let mut orders = Vec::new();
-        for (number, worker) in (1..).map(ProcessNumber).zip(&workers) {
-            let (decision, order) = self.new_process(id, number, worker);
-            decisions.push(decision);
-            orders.push(order);
-        }
-        self.outputs.push(Output::Commit { decisions, then: orders });
-        self.emit(EventKind::SessionOpened { session: id, target, cluster, processes });
-        if let Some((id, group)) = side {
-            self.start_side_session(Session::new(id, target, cluster, BTreeSet::from([group])));
+        self.start_session(id, &workers);
+        if let Some(group) = overlapping {
+            self.open_side_session(target, cluster, group);
         }
         true
     }
@@ -127,20 +113,31 @@ impl Run {
         SessionId(self.next_session - 1)
     }
 
-    /// Starts the process of a side session, after those of the other session, whose process 1 probes the cluster.
-    fn start_side_session(&mut self, mut session: Session) {
-        let (id, target, cluster) = (session.id, session.target, session.cluster);
+    /// Opens a side session. It comes second, so that it counts as a repeat of the suite, and not the other session.
+    fn open_side_session(&mut self, target: TargetId, cluster: ClusterId, group: GroupId) {
+        let Some(worker) = self.worker_with_free_slot(target, cluster) else { return };
+        let id = self.new_session_id();
+        let mut session = Session::new(id, target, cluster, BTreeSet::from([group]));
         session.make_side();
-        session
-            .serial_share
-            .iter()
-            .for_each(|group| self.target_mut(target).add_to_serial_share(*group, id));
+        self.target_mut(target).add_to_serial_share(group, id);
         self.clusters.entry(cluster).and_modify(|state| state.side_session = Some(id));
         self.sessions.insert(id, session);
-        self.emit(EventKind::SessionOpened { session: id, target, cluster, processes: 1 });
-        if let Some(worker) = self.worker_with_free_slot(target, cluster) {
-            self.start_process(id, ProcessNumber::FIRST, &worker);
+        self.start_session(id, &[worker]);
+    }
+
+    /// Records a new session in the ledger, and starts a process on each of these workers.
+    fn start_session(&mut self, id: SessionId, workers: &[WorkerId]) {
+        let Session { target, cluster, .. } = self.sessions[&id];
+        let mut decisions = vec![Decision::OpenSession { session: id, target, cluster }];
+        let mut orders = Vec::new();
+        for (number, worker) in (1..).map(ProcessNumber).zip(workers) {
+            let (decision, order) = self.new_process(id, number, worker);
+            decisions.push(decision);
+            orders.push(order);
         }
+        self.outputs.push(Output::Commit { decisions, then: orders });
+        let processes = u32::try_from(workers.len()).unwrap_or(u32::MAX);
+        self.emit(EventKind::SessionOpened { session: id, target, cluster, processes });
     }
 
     /// Starts more processes in open sessions that have both waiting groups and free slots. This happens after a

@@ -50,11 +50,9 @@ impl Run {
         let (target, cluster) = (recovered.target, recovered.cluster);
         let state = self.clusters.get_mut(&cluster).filter(|_| self.targets.contains_key(&target));
         let Some(state) = state else { return };
-        // Of two sessions on a cluster, the side session has the lower id.
-        state.side_session = state.session.replace(id);
-        if let Some(side) = state.side_session.and_then(|side| self.sessions.get_mut(&side)) {
-            side.make_side();
-        }
+        // Of two sessions on a cluster, the side session is the second.
+        let is_side = state.session.is_some();
+        *if is_side { &mut state.side_session } else { &mut state.session } = Some(id);
         let first = recovered.processes.iter().rfind(|(id, _)| id.number.is_first());
         let share = first.into_iter().flat_map(|(_, process)| &process.share).copied().collect();
         let mut session = Session::new(id, target, cluster, share);
@@ -62,6 +60,9 @@ impl Run {
             recovered.processes.values().map(|p| p.total).min().unwrap_or_default();
         session.repeats_suite =
             self.targets[&target].unfinished_suites.completed.contains(&cluster);
+        if is_side {
+            session.make_side();
+        }
         session.has_run_spec = true;
         if recovered.before_suite_done {
             session.before_suite = BeforeSuiteState::Done;

@@ -24,7 +24,7 @@ const MAX_NUM_NODES: usize = 99;
 type SharedNodeWait = Arc<OnceCell<StartupWaitResult>>;
 
 /// Caches the wait for nodes, and the resulting flags, for the latest session (one Ginkgo run on the cluster). All
-/// processes of a session share one wait.
+/// processes of a session share one wait, or that of its side session.
 #[derive(Debug, Default)]
 pub(super) struct NodeFlagsCache(Mutex<Option<(SessionId, SharedNodeWait)>>);
 
@@ -34,7 +34,7 @@ impl NodeFlagsCache {
     fn for_process(&self, process: ProcessId) -> SharedNodeWait {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_restart = process.number.is_first() && process.incarnation > 1;
-        last.take_if(|(session, _)| *session != process.session || is_restart);
+        last.take_if(|(session, _)| *session < process.session || is_restart);
         Arc::clone(&last.get_or_insert_with(|| (process.session, SharedNodeWait::default())).1)
     }
 }

@@ -226,7 +226,10 @@ fn process_rows<'a>(
     start: i64,
 ) -> Vec<Row<'a>> {
     let mut bars: BTreeMap<(u32, usize), Vec<Bar<'a>>> = BTreeMap::new();
-    for entry in lane_sessions {
+    for (index, entry) in lane_sessions.iter().enumerate() {
+        let mut earlier = lane_sessions[..index].iter().map(|earlier| &earlier.session);
+        let is_beside = earlier
+            .any(|earlier| earlier.from.max(entry.session.from) < earlier.to.min(entry.session.to));
         let critical = entry.session.phases.critical.iter().filter(|_| entry.is_critical);
         let critical: BTreeSet<usize> = critical.map(|ran| ran.position).collect();
         // In results that do not record clusters, one process number can occur several times in a session. Each
@@ -238,13 +241,25 @@ fn process_rows<'a>(
                 .iter()
                 .map(|ran| execution_bar(ran, start, critical.contains(&ran.position)));
             let lost = lane.lost.iter().filter_map(|attempt| lost_attempt_bar(run, attempt, start));
-            bars.entry((lane.process, nth)).or_default().extend(ran.chain(lost));
+            // A session that runs beside another gets its own rows too.
+            bars.entry((lane.process, nth + usize::from(is_beside)))
+                .or_default()
+                .extend(ran.chain(lost));
         }
     }
-    let rows = bars
-        .into_iter()
-        .map(|((process, _), bars)| (process, bars, plan.remove(&process).unwrap_or_default()));
-    let mut rows: Vec<_> = rows.collect();
+    let mut rows = Vec::new();
+    for ((process, _), bars) in bars {
+        let mut planned = plan.remove(&process).unwrap_or_default();
+        // The plan of a serial spec that overlaps with others has their process number, and belongs to the next row.
+        let longest = planned.iter().copied().max_by_key(|(from, to)| to - from);
+        let overlaps = |span: &(i64, i64)| {
+            planned.iter().any(|other| other != span && other.0.max(span.0) < other.1.min(span.1))
+        };
+        let beside = longest.filter(overlaps);
+        planned.retain(|span| Some(*span) != beside);
+        plan.extend(beside.map(|span| (process, vec![span])));
+        rows.push((process, bars, planned));
+    }
     rows.extend(plan.into_iter().map(|(process, planned)| (process, Vec::new(), planned)));
     rows.sort_by_key(|(process, ..)| *process);
     let rows = rows.into_iter().map(|(process, bars, planned)| Row {

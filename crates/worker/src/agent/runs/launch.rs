@@ -1,5 +1,6 @@
 //! Builds the context of a new suite process, and spawns the task that supervises it.
 
+use multibeam_model::idle_waits::are_skipped;
 use std::mem::discriminant;
 use std::sync::Arc;
 
@@ -74,10 +75,12 @@ impl ActiveRuns {
             events: worker_state.events.clone(),
         });
         // The probe belongs to the ordinary session, which starts before a side session.
-        let is_side = self
-            .processes
-            .keys()
-            .any(|(other_run, other)| *other_run == run && other.session > process.session);
+        let is_side = are_skipped(&target.suite)
+            && start.serial_share.len() == 1
+            && self
+                .processes
+                .keys()
+                .any(|(other_run, other)| *other_run == run && other.session < process.session);
         let context = ProcessContext {
             directory,
             notices,
