@@ -118,6 +118,12 @@ pub(crate) fn promises_results(name: &str) -> bool {
             .is_some_and(|stem| ["e2e", "conformance", "tests", "reports"].contains(&stem))
 }
 
+/// Whether the name of an archive says that it is a single run.
+pub(crate) fn is_one_run(archive: &Path) -> bool {
+    let stem = name_without_extension(archive);
+    is_run_name(&stem) || stem.contains("sonobuoy")
+}
+
 /// Whether a file is named like an archive, of any format.
 pub(crate) fn is_archive_name(name: &str) -> bool {
     ARCHIVE_EXTENSIONS

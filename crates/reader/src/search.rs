@@ -1,7 +1,7 @@
 //! Finds the test runs in a tree of directories.
 
 use crate::files::is_results;
-use crate::layout::promises_results;
+use crate::layout::{is_one_run, promises_results};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;
@@ -142,7 +142,7 @@ impl Search<'_> {
         }
         let is_run_archive = |archive: &PathBuf| {
             let stem = name_without_extension(archive);
-            let has_run_name = is_run_name(&stem) || stem.contains("sonobuoy");
+            let has_run_name = is_one_run(archive);
             // Beside the directories of a run's targets, an archive may only have logs.
             if !is_outside_any_run_dir
                 && has_results

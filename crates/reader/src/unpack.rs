@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use crate::archive::visit_archive_files;
 use crate::error::{ReadError, Warning};
 use crate::formats::may_be_results;
-use crate::layout::{ARCHIVE_EXTENSIONS, is_run_name, name_without_extension};
+use crate::layout::{ARCHIVE_EXTENSIONS, is_one_run, is_run_name, name_without_extension};
 use crate::location::{RunLocation, RunLocationKind};
 use crate::own::is_run_marker_file;
 use crate::search::find_with_unfinished;
@@ -46,12 +46,6 @@ pub(crate) fn may_have_runs(archive: &Path) -> bool {
     let has_history = run_names.len() > 1 && !is_one_run(archive);
     // Other content is worth unpacking only if the archive could be read without errors.
     has_run || (has_archive || has_history) && matches!(read, Ok(Ok(true)))
-}
-
-/// Whether the name of an archive says that it is a single run.
-fn is_one_run(archive: &Path) -> bool {
-    let stem = name_without_extension(archive);
-    is_run_name(&stem) || stem.contains("sonobuoy")
 }
 
 /// Whether a file is named like an archive.

@@ -97,7 +97,10 @@ impl ResultCollector<'_, '_> {
             let mut digest = Sha256::new();
             add_to_digest(&mut digest, file).ok().map(|()| digest.finalize())
         };
-        let mut namesakes = self.unpacked.iter().filter(|path| path.ends_with(name));
+        let mut namesakes = self.unpacked.iter().filter(|path| path.ends_with(name)).peekable();
+        if namesakes.peek().is_none() {
+            return false;
+        }
         let expected = digest(member);
         member.rewind().is_ok()
             && expected.is_some()

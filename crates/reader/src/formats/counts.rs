@@ -17,6 +17,9 @@ use crate::limits::MAX_COUNTED_REPORT_BYTES;
 use crate::outcome::Outcome;
 use crate::test::{Test, TestRole};
 
+/// A JSON object whose values are not parsed yet.
+type Object<'a> = BTreeMap<String, &'a RawValue>;
+
 /// Where the report of a tool has its counts. A path is a list of keys with dots between them.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Tool {
@@ -84,7 +87,7 @@ pub(crate) fn read(
 ) -> Result<(), FileError> {
     let too_large = FileError::Limit { most: MAX_COUNTED_REPORT_BYTES, what: "bytes" };
     let bytes = read_at_most(input, MAX_COUNTED_REPORT_BYTES)?.ok_or(too_large)?;
-    let report: &RawValue = serde_json::from_slice(&bytes)?;
+    let report: &Object<'_> = &serde_json::from_slice(&bytes)?;
     let failure = tool
         .failed
         .iter()
@@ -116,9 +119,11 @@ pub(crate) fn read(
 }
 
 /// The number at a path, the length of the list there, or 1 for `false`.
-fn count(report: &RawValue, path: &str) -> Option<usize> {
-    let value = path.split('.').try_fold(report, |object, key| {
-        serde_json::from_str::<BTreeMap<String, &RawValue>>(object.get()).ok()?.remove(key)
+fn count(report: &Object<'_>, path: &str) -> Option<usize> {
+    let mut keys = path.split('.');
+    let first = *report.get(keys.next()?)?;
+    let value = keys.try_fold(first, |object, key| {
+        serde_json::from_str::<Object<'_>>(object.get()).ok()?.remove(key)
     })?;
     let length = || serde_json::from_str::<Vec<&RawValue>>(value.get()).ok().map(|list| list.len());
     value.get().parse().ok().or_else(length).or((value.get() == "false").then_some(1))

@@ -63,7 +63,6 @@ impl EndReports {
         let mut runs = self.runs();
         let empty = || SessionReports { session: process.session, reports: Vec::new(), bytes: 0 };
         let session_reports = runs.entry(run.clone()).or_insert_with(empty);
-
         if session_reports.session != process.session {
             *session_reports = empty();
         }
