@@ -116,7 +116,14 @@ async fn list_or_load_specs(
     let cache = cache::DiscoveryCache::open(&options.cache)?;
     let key = cache::CacheKey::new(&binary, options);
     let mut is_fresh = sharing::lock_for(&key).lock_owned().await;
-    let (mut catalog, dry_run, cached) = match cache.load(&key) {
+    let has_test_main = may_fail_in_test_main(&binary.path).await;
+    // The cache lacks this fact, but a shared catalog has it. A script may wrap Kubernetes' suite.
+    let complete = |catalog: Catalog| Catalog {
+        may_fail_in_test_main: Some(has_test_main && catalog.suite_description != KUBERNETES_SUITE),
+        ..catalog
+    };
+    let cache_entry = cache.load(&key).map(|(catalog, dry_run)| (complete(catalog), dry_run));
+    let (catalog, dry_run, cached) = match cache_entry {
         Some((catalog, dry_run)) if is_worker && (*is_fresh || sharing::is_shared(&catalog)) => {
             (catalog, dry_run, true)
         }
@@ -124,11 +131,8 @@ async fn list_or_load_specs(
             reuse::reuse_or_list_specs(guard, options, &binary, &cache, cache_entry).await?
         }
     };
+    let catalog = complete(catalog);
     *is_fresh = true;
-    // A script may wrap Kubernetes' suite.
-    catalog.may_fail_in_test_main = Some(
-        catalog.suite_description != KUBERNETES_SUITE && may_fail_in_test_main(&binary.path).await,
-    );
     if catalog.programmatic_focus && !options.allow_programmatic_focus {
         return Err(DiscoverError::ProgrammaticFocus { suite: binary.path });
     }

@@ -1,6 +1,8 @@
 //! Suites with hundreds of selected specs.
 
 use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 
 use serde_json::{Value, json};
 
@@ -36,4 +38,20 @@ fn slow_all_specs_are_listed_again_only_if_one_has_a_priority() {
         suite.read("suite/trace").matches("set-up").count()
     };
     assert_eq!([0, 1, -1].map(starts), [2, 4, 4]);
+}
+
+#[test]
+fn a_run_lists_its_specs_only_once() {
+    let suite = GeneratedSuite::new(&[it("alfa", &["pass"])]);
+    let script = "#!/bin/sh\necho \"$MULTIBEAM_DISCOVERY\" >>starts\nexec ./s.test \"$@\"\n";
+    let wrapper = suite.scratch.write("wrapper", script);
+    fs::set_permissions(wrapper, fs::Permissions::from_mode(0o755)).unwrap();
+    let discoveries = |command: &str| {
+        suite.scratch.write("starts", "");
+        suite.output(&format!("{command} --suite ./wrapper --seed 1"), 0);
+        suite.read("starts").matches('1').count()
+    };
+    let for_one_listing = discoveries("list");
+    assert!(for_one_listing > 0);
+    assert_eq!(discoveries("run"), for_one_listing);
 }
