@@ -37,7 +37,7 @@ fn start(
         mark.into_iter().fold(spec, |spec, mark| marked(mark, spec))
     }));
     nodes.push(node("AfterSuite", &["request"]));
-    let suite = GeneratedSuite::new(&nodes);
+    let suite = GeneratedSuite::without_test_main(&nodes);
     suite.run_file(|file| change(file).target_json(target("t", &[cluster])));
     let run = suite.start_paused("run -f run.yaml");
     (suite, run)
@@ -73,7 +73,8 @@ fn slow_specs_wait_while_the_credentials_are_refused() {
         let output = run.wait().expect(0);
         assert!(!(output.stdout + &output.stderr).contains("sesame"));
         assert_eq!(suite.results().report("t").count("passed"), 6);
-        assert_eq!(lost_attempts(&suite), 1, "{mark:?} {next_token}");
+        let executions = (suite.runs_of("It").len(), lost_attempts(&suite));
+        assert_eq!(executions, (7, 1), "{mark:?} {next_token}");
         assert_eq!(excused_failures(&suite), ["Unauthorized"]);
         assert!(suite.results().read("index.html").contains("<pre>Unauthorized"));
     }

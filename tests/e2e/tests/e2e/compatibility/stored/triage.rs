@@ -28,6 +28,19 @@ fn states(run: &Results) -> Value {
     run.target("v1.34")["specs"]["states"].clone()
 }
 
+/// How many specs of a run passed in a process in which another one failed.
+fn passed_beside_failures(run: &Results) -> usize {
+    let report: Value = serde_json::from_str(&run.read("v1.34/report.json")).unwrap();
+    let processes = |states: &[&str]| {
+        let specs = report[0]["SpecReports"].as_array().unwrap().iter().filter(|spec| {
+            spec["LeafNodeType"] == "It" && states.iter().any(|state| spec["State"] == *state)
+        });
+        Vec::from_iter(specs.map(|spec| spec["ParallelProcess"].as_u64().unwrap()))
+    };
+    let failed = processes(&["failed", "panicked"]);
+    processes(&["passed"]).iter().filter(|process| failed.contains(process)).count()
+}
+
 #[test]
 fn slow_findings_are_shown() {
     for stored in releases_since("0.4.0") {
@@ -85,9 +98,15 @@ fn slow_a_merge_keeps_findings_and_its_failures_run_again() {
         let rerun =
             format!("run --rerun-failed confirmed-merged/{merged} -f run.yaml --results rerun");
         output(&stored, &rerun, 1);
-        // Which specs passed beside them, and so run again for the sake of TestMain, differs between releases.
-        let states = states(&stored.only_run("rerun"));
-        assert_eq!([&states["failed"], &states["panicked"]], [1, 1]);
+        // The specs that passed in the process of a failure run again, for the sake of TestMain.
+        let passed: usize = ["1", "2"]
+            .map(|shard| {
+                passed_beside_failures(&stored.only_run(&format!("confirmed-shards/{shard}")))
+            })
+            .iter()
+            .sum();
+        let expected = json!({"failed": 1, "panicked": 1, "passed": passed});
+        assert_eq!(states(&stored.only_run("rerun")), expected);
     }
 }
 
