@@ -68,9 +68,18 @@ pub struct StoppedSpecGroup {
     pub note: Option<String>,
     /// The specs, by name.
     pub specs: Vec<StoppedSpec>,
-    /// Whether the specs were removed together with most of their suite.
+    /// What has disappeared together with the specs, if they are no longer listed.
     #[serde(skip)]
-    pub has_suite_shrunk: bool,
+    pub lost_with: Option<LostWith>,
+}
+
+/// A sign that specs were lost, and not deleted from the source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LostWith {
+    /// Most other specs have gone too.
+    MostOfSuite,
+    /// The run has fewer reports than before.
+    Report,
 }
 
 /// A spec that has stopped running.
@@ -178,7 +187,7 @@ impl CoverageGaps {
     fn add(&mut self, mut group: StoppedSpecGroup) {
         let targets = std::mem::take(&mut group.targets);
         let is_same = |existing: &&mut StoppedSpecGroup| {
-            existing.has_suite_shrunk == group.has_suite_shrunk
+            existing.lost_with == group.lost_with
                 && (
                     &existing.since,
                     &existing.last_run,
@@ -204,8 +213,8 @@ impl CoverageGaps {
 
 impl StoppedSpecGroup {
     /// Whether the group fails `grid --gate`. There are two exemptions: a note accepts the gap, or the
-    /// specs were deleted from the suite while most other specs remain.
+    /// specs were deleted from the suite while most other specs and all reports remain.
     pub fn is_coverage_loss(&self) -> bool {
-        (self.cause != NotRunCause::Removed || self.has_suite_shrunk) && self.note.is_none()
+        (self.cause != NotRunCause::Removed || self.lost_with.is_some()) && self.note.is_none()
     }
 }

@@ -91,8 +91,9 @@ pub fn visit_archive_files(
     let mut limit_checker = EvidenceCollector::new(display_path.to_owned());
     archive::visit_entries(input, display_path, &mut |entry| {
         let entry = match entry {
-            Err(InputError::Entry { entry, .. }) if may_skip_link(&entry) => None,
-            other => other?,
+            Ok(entry) => entry,
+            Err((link, _)) if may_skip_link(link) => None,
+            Err((_, error)) => return Err(error),
         };
         let Some((path, _, content)) = entry else { return limit_checker.count_entry() };
         limit_checker.count_file(path)?;

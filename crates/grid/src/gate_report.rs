@@ -221,6 +221,7 @@ fn run_coverage<'a>(
         filtered: results.text(run.filtered).into(),
         pending: results.text(run.pending).into(),
         filters: &run.filters,
+        report_count: run.report_count,
         is_complete: run.is_complete && !matches!(run.column.end, ColumnStatus::Incomplete(_)),
     }
 }

@@ -222,7 +222,7 @@ impl Note {
     fn applies_to(&self, identity: &TargetIdentity<'_>) -> bool {
         let has_label = |(key, value): &(String, String)| match identity.labels.get(key) {
             Some(actual) => actual == value,
-            None => key == "target" && identity.target == value,
+            None => key == "target" && as_word(identity.target) == *value,
         };
         self.labels.iter().all(has_label)
             && self.only_for_target.as_ref().is_none_or(|target| target == identity.target)
@@ -231,11 +231,15 @@ impl Note {
 
 /// The line that lists a test of a target as a known failure.
 pub(crate) fn known_line(target: &str, test: &str) -> String {
-    let is_label = |word: &&str| word.split_once('=').is_some_and(|(key, _)| is_label_key(key));
-    // A line has no quotes, so it cannot name a target with a space, and a name's leading `key=value` would be a label.
-    let target = (!target.contains(char::is_whitespace)).then(|| format!("target={target}"));
-    let name = test.split_whitespace().skip_while(is_label);
-    Vec::from_iter(["known"].into_iter().chain(target.as_deref()).chain(name)).join(" ")
+    let name = Vec::from_iter(test.split_whitespace()).join(" ");
+    // A leading `key=value` would be read as a label, so the key is left out.
+    let key = name.split_once('=').map(|(key, _)| key).filter(|key| is_label_key(key));
+    format!("known target={} {}", as_word(target), &name[key.map_or(0, str::len)..])
+}
+
+/// A name as a note spells it, because a line has no quotes.
+fn as_word(name: &str) -> String {
+    name.replace(char::is_whitespace, "_")
 }
 
 /// The first word, and the rest.

@@ -133,6 +133,8 @@ pub(crate) struct ColumnResults {
     /// Whether the run is complete enough to show which tests were filtered out or removed.
     #[serde(rename = "is_whole")]
     pub(crate) is_complete: bool,
+    /// How many files had its tests.
+    pub(crate) report_count: usize,
     #[serde(rename = "recorded")]
     pub(crate) metadata: Option<TargetRunMetadata>,
     /// The `name` of a Multibeam run, if it could be read.
@@ -203,6 +205,7 @@ impl Results {
                 pending,
                 filters: target.roster.filters,
                 is_complete,
+                report_count: target.report_count,
                 metadata: target.recorded,
                 run_name: run.given_name.clone(),
                 rerun_of: run.rerun_of.clone(),
@@ -383,6 +386,7 @@ impl<'a> ColumnCopier<'a> {
                 pending,
                 filters,
                 is_complete: run.is_complete,
+                report_count: run.report_count,
                 metadata: run.metadata.clone(),
                 run_name: run.run_name.clone(),
                 rerun_of: run.rerun_of.clone(),

@@ -67,10 +67,16 @@ pub fn visit_archive_files(
             );
             return Err(InputError::Limit { path: path(), what: description });
         }
-        let Some(name) = safe_entry_path(&entry.name().replace('\\', "/")) else {
+        let refuse = |fault| {
             let entry = shorten(entry.name(), 120).into_owned();
-            return Err(InputError::Entry { path: path(), entry, fault: EntryFault::Path });
+            Err(InputError::Entry { path: path(), entry, fault })
         };
+        let Some(name) = safe_entry_path(&entry.name().replace('\\', "/")) else {
+            return refuse(EntryFault::Path);
+        };
+        if entry.is_symlink() && !may_skip_link(&name) {
+            return refuse(EntryFault::Link);
+        }
         let (central_name, header_end) =
             name_at(&file, entry.central_header_start(), CENTRAL_HEADER).map_err(corrupt_error)?;
         central_directory_end = central_directory_end.max(header_end);

@@ -60,6 +60,7 @@ struct DirectoryResults {
     /// spell names differently.
     rosters: [SpecRoster; 2],
     has_results: bool,
+    report_count: usize,
     suites: Vec<SuiteHeader>,
     may_hide_specs: bool,
     started: Option<Timestamp>,
@@ -237,6 +238,7 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
             ginkgo_tests,
             tests,
             has_results: true,
+            report_count: usize::from(!file_name_lossy(path).starts_with("TEST-")),
             suites: content.suites,
             may_hide_specs: content.may_hide_specs,
             started: content.started,
@@ -362,6 +364,7 @@ impl DirectoryResults {
             .zip(other.rosters)
             .for_each(|(existing, additional)| existing.extend(additional));
         self.has_results |= other.has_results;
+        self.report_count += other.report_count;
         self.suites.extend(other.suites);
         self.may_hide_specs |= other.may_hide_specs;
         // Use the latest time, because a directory may contain stale files.
@@ -378,7 +381,7 @@ impl DirectoryResults {
     fn fill_target(self, path: &Path, target: &mut TargetRun, run: &mut Run) {
         let mut status = self.reported_status;
         (target.started, target.suites) = (self.started, self.suites);
-        target.may_hide_specs = self.may_hide_specs;
+        (target.may_hide_specs, target.report_count) = (self.may_hide_specs, self.report_count);
         if let Some(log) = &self.log {
             let version = |component| {
                 Some(&log.versions.iter().find(|line| line.component == component)?.version)

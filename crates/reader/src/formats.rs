@@ -15,7 +15,7 @@ pub(crate) mod prow;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use encoding_rs_io::DecodeReaderBytesBuilder;
-use multibeam_files::read_head;
+use multibeam_files::{Gzip, read_head};
 use multibeam_run_format::layout::{E2E_LOG, REPORT_JSON};
 
 /// How many leading bytes are used to detect the format.
@@ -50,11 +50,12 @@ pub(crate) fn may_be_results(name: &str) -> bool {
     let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
     let extensions = ["xml", "json", "jsonl", "ndjson", "out", "log", "txt", "trx", "tap"];
     extensions.iter().any(|candidate| candidate.eq_ignore_ascii_case(extension))
-        || is_gzipped_junit(name)
+        || gzipped_report_name(name).is_some()
 }
 
-fn is_gzipped_junit(name: &str) -> bool {
-    name.starts_with("junit") && name.ends_with(".xml.gz")
+/// The name of a compressed file after unpacking, if that may be a report.
+fn gzipped_report_name(name: &str) -> Option<&str> {
+    name.strip_suffix(".gz").filter(|name| name.ends_with(".xml") || name.ends_with(".json"))
 }
 
 /// Whether only result files have this name, so that other content means corruption.
@@ -81,11 +82,22 @@ pub(crate) fn detect_and_decode<R: Read>(
     if String::from_utf8_lossy(&head).lines().nth_back(1).is_some_and(is_download) {
         head.extend(read_head(&mut input, LONG_HEAD_BYTES - HEAD_BYTES)?);
     }
-    let format = detect_format(
-        &name.to_ascii_lowercase(),
-        is_named_by_user || is_reserved_result_name(name),
-        &String::from_utf8_lossy(&head),
-    );
+    let detect = |name: &str, head: &[u8]| {
+        let expects_results = is_named_by_user || is_reserved_result_name(name);
+        detect_format(&name.to_ascii_lowercase(), expects_results, &String::from_utf8_lossy(head))
+    };
+    let format = match gzipped_report_name(name) {
+        Some(name) => {
+            // The stream ends early, because this is only its head.
+            let mut unpacked = Vec::new();
+            let _ = Gzip::new(&head[..]).take(HEAD_BYTES).read_to_end(&mut unpacked);
+            match detect(name, &unpacked) {
+                Format::Unrelated => Format::Unrelated,
+                _ => Format::Unsupported("gzip".to_owned()),
+            }
+        }
+        None => detect(name, &head),
+    };
     // Blank out the XML declaration, whose encoding is wrong after transcoding.
     if head.starts_with(b"<?xml")
         && let Some(end) = head.iter().position(|byte| *byte == b'>')
@@ -104,13 +116,15 @@ fn detect_format(name: &str, expects_results: bool, head: &str) -> Format {
         && ["\"SuitePath\"", "\"SuiteDescription\"", "\"SuiteSucceeded\"", "\"SpecReports\""]
             .iter()
             .any(|key| head.contains(key));
+    let is_cucumber = head.starts_with('[')
+        && ["\"elements\":", "\"keyword\":", "\"steps\":"].iter().all(|key| head.contains(key));
     match name {
         "started.json" => Format::ProwStarted,
         "finished.json" => Format::ProwFinished,
         crate::exported::FILE_NAME => Format::Export,
         _ if name.ends_with(".trx") => Format::Unsupported("TRX".to_owned()),
         _ if name.ends_with(".tap") => Format::Unsupported("TAP".to_owned()),
-        _ if is_gzipped_junit(name) => Format::Unsupported("gzip".to_owned()),
+
         _ if name.ends_with(".xml") || expects_results && head.starts_with('<') => {
             match root_element(head) {
                 Some("testsuites" | "testsuite") => Format::Junit,
@@ -130,6 +144,7 @@ fn detect_format(name: &str, expects_results: bool, head: &str) -> Format {
         _ if is_report => Format::Ginkgo,
         _ if head.lines().any(is_event) => Format::Go,
         E2E_LOG => Format::Log,
+        _ if name.ends_with(".json") && is_cucumber => Format::Unsupported("Cucumber".to_owned()),
         _ if name.ends_with(".json")
             && let Some(tool) = counts::detect(head) =>
         {

@@ -69,6 +69,8 @@ async fn a_read_that_fails_is_a_gap_unless_it_is_forbidden() {
     for (resource, code, reason, expected) in [
         ("/nodes", 500, "InternalError", 2),
         ("/pods", 500, "InternalError", 2),
+        ("/nodes", 404, "NotFound", 2),
+        ("/pods", 404, "NotFound", 2),
         ("/nodes", 403, "Forbidden", 0),
         ("/pods", 403, "Forbidden", 0),
     ] {

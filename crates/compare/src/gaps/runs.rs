@@ -72,6 +72,7 @@ fn run_coverage<'a>(run: &'a str, target: &'a TargetRun) -> RunCoverage<'a> {
         pending: pack_names(&target.roster.pending).into(),
         filters: &target.roster.filters,
         is_complete: target.is_complete(),
+        report_count: target.report_count,
         metadata: None,
         blockers: BTreeMap::new(),
     }

@@ -8,7 +8,7 @@ use multibeam_reader::trend::TrendThresholds;
 
 use super::reasons::SkipMatchers;
 use super::run_coverage::{RunCoverage, SelectedOutcome, unpack_names};
-use super::{NotRunCause, StoppedSpec, StoppedSpecGroup};
+use super::{LostWith, NotRunCause, StoppedSpec, StoppedSpecGroup};
 use multibeam_reader::groups::representative_reason;
 use multibeam_reader::message::mask_variable_parts;
 
@@ -64,8 +64,13 @@ pub(super) fn find_stopped_specs(
     let without_note =
         tracked.iter().filter(|(name, _)| !notes.contains_key(*name)).map(|(_, spec)| spec);
     let larger_runs = runs_before_suite_shrank(runs, &Vec::from_iter(without_note));
-    let has_shrunk =
-        |spec: &TrackedSpec<'_>| larger_runs.iter().any(|index| spec.is_removed_since(*index));
+    let lost_with = |spec: &TrackedSpec<'_>| {
+        if larger_runs.iter().any(|index| spec.is_removed_since(*index)) {
+            Some(LostWith::MostOfSuite)
+        } else {
+            spec.has_lost_its_report(runs).then_some(LostWith::Report)
+        }
+    };
     let should_report =
         |name: &str, spec: &TrackedSpec<'_>, absence: &Absence<'_>| match absence.cause {
             // An earlier spec in the same Ordered container failed. Report this only if it is likely to last: it has
@@ -79,7 +84,7 @@ pub(super) fn find_stopped_specs(
             }
             _ if spec.last_run.is_none() => false,
             NotRunCause::Removed => {
-                has_shrunk(spec)
+                lost_with(spec).is_some()
                     || spec.is_listed_when_passing
                         && absence.first_run + thresholds.recent >= runs.len()
             }
@@ -110,23 +115,24 @@ pub(super) fn find_stopped_specs(
             absence.cause,
             reason_key,
             notes.get(name).cloned(),
-            has_shrunk(spec),
+            lost_with(spec),
         );
         let stopped = StoppedSpec { spec: (*name).to_owned(), failures: spec.failures };
         groups.entry(key).or_default().push((stopped, reason));
     }
-    let groups = groups.into_iter().rev().map(
-        |((since, last_run, cause, _, note, has_suite_shrunk), specs)| StoppedSpecGroup {
-            targets: vec![target.to_owned()],
-            since: runs[since].run.to_owned(),
-            last_run: last_run.map_or("", |index| runs[index].run).to_owned(),
-            has_suite_shrunk,
-            cause,
-            reason: representative_reason(specs.iter().map(|(_, reason)| reason.as_str())),
-            note,
-            specs: specs.into_iter().map(|(spec, _)| spec).collect(),
-        },
-    );
+    let groups =
+        groups.into_iter().rev().map(|((since, last_run, cause, _, note, lost_with), specs)| {
+            StoppedSpecGroup {
+                targets: vec![target.to_owned()],
+                since: runs[since].run.to_owned(),
+                last_run: last_run.map_or("", |index| runs[index].run).to_owned(),
+                lost_with,
+                cause,
+                reason: representative_reason(specs.iter().map(|(_, reason)| reason.as_str())),
+                note,
+                specs: specs.into_iter().map(|(spec, _)| spec).collect(),
+            }
+        });
     groups.collect()
 }
 
@@ -151,6 +157,18 @@ fn runs_before_suite_shrank(runs: &[&RunCoverage<'_>], specs: &[&TrackedSpec<'_>
 }
 
 impl TrackedSpec<'_> {
+    /// Whether the spec has disappeared together with a report, which has not come back. A run of Multibeam needs no
+    /// such guess: it records what it expects.
+    fn has_lost_its_report(&self, runs: &[&RunCoverage<'_>]) -> bool {
+        let Some((absence, last_run)) = self.absence.zip(self.last_run) else { return false };
+        let has_fewer = |index: usize| {
+            runs[index].metadata.is_none() && runs[index].report_count < runs[last_run].report_count
+        };
+        absence.cause == NotRunCause::Removed
+            && has_fewer(absence.first_run)
+            && has_fewer(absence.newest)
+    }
+
     /// Whether the spec was still running as of `run`, and has since been removed from the suite.
     fn is_removed_since(&self, run: usize) -> bool {
         self.absence.is_some_and(|absence| absence.cause == NotRunCause::Removed)

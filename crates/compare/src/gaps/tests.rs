@@ -46,6 +46,7 @@ fn timeline<'a>(
             pending,
             filters,
             is_complete: true,
+            report_count: 1,
             metadata: None,
             blockers: [].into(),
         }

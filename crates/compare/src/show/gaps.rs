@@ -6,13 +6,15 @@ use multibeam_reader::groups::SkippedSpecs;
 use multibeam_text::{Role, count, plural};
 
 use super::words::{format_times, list};
-use crate::gaps::{CoverageGaps, NotRunCause, Rerun, StoppedSpec, StoppedSpecGroup, TargetSkips};
+use crate::gaps::{
+    CoverageGaps, LostWith, NotRunCause, Rerun, StoppedSpec, StoppedSpecGroup, TargetSkips,
+};
 
 /// The heading for a group, such as `18 specs have stopped running in ipvs`, where `ipvs` is a target.
 pub fn stopped_specs_headline(group: &StoppedSpecGroup) -> String {
     let specs = group.specs.len();
     let predicate = match group.cause {
-        NotRunCause::Removed => {
+        NotRunCause::Removed if group.lost_with != Some(LostWith::Report) => {
             plural(specs, "was removed from the suite", "were removed from the suite")
         }
         _ => plural(specs, "has stopped running", "have stopped running"),
@@ -27,8 +29,11 @@ pub fn describe_stop_cause(group: &StoppedSpecGroup) -> String {
         NotRunCause::Filtered => "filtered out",
         NotRunCause::Pending => "marked as pending",
         NotRunCause::HeldBack => "held back by a failure in an Ordered container",
-        NotRunCause::Removed if group.has_suite_shrunk => "removed with most of the suite",
-        NotRunCause::Removed => "no longer listed",
+        NotRunCause::Removed => match group.lost_with {
+            Some(LostWith::MostOfSuite) => "removed with most of the suite",
+            Some(LostWith::Report) => "a report is missing",
+            None => "no longer listed",
+        },
     };
     let colon = if group.reason.is_empty() { "" } else { ": " };
     format!("since {}, {cause_text}{colon}{}", group.since, group.reason)

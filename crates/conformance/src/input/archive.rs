@@ -28,9 +28,9 @@ const ZSTD_WINDOW_LOG_MAX: u32 = 25;
 const DETECTION_BYTES: u64 = 512;
 
 /// Called for each entry with the path, size, and content of a file, or with `None` for a directory. For a link, it
-/// gets an error, and may ignore that.
+/// gets the path and an error, and may ignore that.
 pub(super) type Visitor<'a> = &'a mut dyn FnMut(
-    Result<Option<(&str, u64, &mut dyn Read)>, InputError>,
+    Result<Option<(&str, u64, &mut dyn Read)>, (&str, InputError)>,
 ) -> Result<(), InputError>;
 
 /// Reads an archive. Returns `None` if the stream is not an archive.
@@ -39,11 +39,12 @@ pub(super) fn read(
     display_path: &str,
 ) -> Result<Option<Vec<Evidence>>, InputError> {
     let mut collector = EvidenceCollector::new(display_path.to_owned());
-    let is_archive = visit_entries(input, display_path, &mut |entry| match entry? {
-        Some((path, size, content)) => {
+    let is_archive = visit_entries(input, display_path, &mut |entry| match entry {
+        Ok(Some((path, size, content))) => {
             collector.add_entry(path, FileKind::File, size, || Ok(content))
         }
-        None => collector.count_entry(),
+        Ok(None) => collector.count_entry(),
+        Err((_, error)) => Err(error),
     })?;
     is_archive.then(|| collector.finish(Path::new(""))).transpose()
 }
@@ -123,7 +124,9 @@ fn visit_entry(
                 .map_err(|error| attribute_to_archive(error, display_path))
         }
         EntryType::Directory | EntryType::XGlobalHeader => visitor(Ok(None)),
-        EntryType::Symlink | EntryType::Link => visitor(Err(error(EntryFault::Link))),
+        EntryType::Symlink | EntryType::Link => {
+            visitor(Err((&relative_path, error(EntryFault::Link))))
+        }
         EntryType::GNUSparse => refuse(EntryFault::Sparse),
         _ => refuse(EntryFault::Device),
     }

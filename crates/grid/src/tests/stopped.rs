@@ -103,3 +103,17 @@ fn a_newly_skipped_spec_is_compared_with_the_last_run_that_ran_it() {
         }
     });
 }
+
+#[test]
+fn a_printed_line_accepts_no_other_target_or_test() {
+    let mut results = Results::default();
+    for target in ["calico ipvs", "cilium"] {
+        add_target(&mut results, target, &[("mode=x is set", "FFF"), ("port is set", "FFF")]);
+    }
+    let line = "known target=calico_ipvs =x is set";
+    with_gate_report(&results, "", |_, report| assert_eq!(report.known_lines()[0], line));
+    with_gate_report(&results, line, |_, report| {
+        let failing = report.blockers.iter().map(|blocker| blocker.tests.len());
+        assert_eq!(Vec::from_iter(failing), [1, 2]);
+    });
+}

@@ -16,6 +16,9 @@ use crate::layout::{is_archive_name, name_without_extension, promises_results};
 use crate::limits::MAX_INNER_ARCHIVES;
 use crate::unpack::MAX_NESTED_ARCHIVES;
 
+/// Where an archive of source code has reports that are only samples.
+const SAMPLE_DIRS: [&str; 3] = ["testdata", "__fixtures__", "node_modules"];
+
 impl ResultCollector<'_, '_> {
     /// Reads the results in an archive as if it were unpacked into a directory beside it. Most archives have logs or
     /// screenshots, so one that cannot be read is an error only if its name or its first files show results.
@@ -42,7 +45,10 @@ impl ResultCollector<'_, '_> {
                 let directory = top.join(member_dir);
                 let directory = directory.to_string_lossy();
                 let (directory, path) = (directory.trim_end_matches('/'), path.join(member));
-                if member.split('/').any(is_ignored_entry) {
+                if member
+                    .split('/')
+                    .any(|part| is_ignored_entry(part) || SAMPLE_DIRS.contains(&part))
+                {
                     return;
                 }
                 if is_archive_name(name) {

@@ -33,7 +33,7 @@ pub(crate) struct Tool {
     failed: &'static [&'static str],
 }
 
-const TOOLS: [Tool; 5] = [
+const TOOLS: [Tool; 7] = [
     Tool {
         name: "Jest or Vitest",
         keys: &["numFailedTests"],
@@ -68,6 +68,20 @@ const TOOLS: [Tool; 5] = [
         ran: "results.summary.passed",
         passed: "results.summary.passed",
         failed: &["results.summary.failed"],
+    },
+    Tool {
+        name: "RSpec",
+        keys: &["examples", "full_description"],
+        ran: "summary.example_count",
+        passed: "summary.example_count",
+        failed: &["summary.failure_count", "summary.errors_outside_of_examples_count"],
+    },
+    Tool {
+        name: "Newman",
+        keys: &["collection", "item", "request"],
+        ran: "run.stats.requests.total",
+        passed: "run.stats.assertions.total",
+        failed: &["run.failures"],
     },
 ];
 

@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 /// A cache with a different version is discarded, because that build may have parsed files differently. Development
 /// builds all have the same package version, so increment the final number whenever a change makes the same result
 /// files produce different grid data.
-const CACHE_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 11");
+const CACHE_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 12");
 
 /// The path of the cache file for these directories or coordinator addresses.
 pub(super) fn file_path(

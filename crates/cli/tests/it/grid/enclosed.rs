@@ -129,6 +129,7 @@ fn the_failures_in_json_reports_of_other_tools_count() {
         r#"{"config":{"forbidOnly":true,"rootDir":"/"},"errors":[],"stats":{"expected":3,"unexpected":FAILED}}"#,
         r#"{"exitcode":FAILED,"summary":{"total":3,"collected":3}}"#,
         r#"{"results":{"tool":{},"summary":{"passed":3,"failed":FAILED,"pending":0}}}"#,
+        r#"{"examples":[{"full_description":"a"}],"summary":{"example_count":4,"failure_count":FAILED}}"#,
     ] {
         let put = |path: &Path, passed| {
             fs::write(path, report.replace("FAILED", if passed { "0" } else { "1" })).unwrap()
@@ -155,4 +156,81 @@ fn a_failure_is_not_fixed_by_the_loss_of_its_report() {
         write(home.path(), &format!("logs/job/{night}/artifacts/.report.json"), report);
     }
     assert_eq!(run(home.path(), &["logs", "--gate"]).0, 1);
+}
+
+#[test]
+fn the_report_of_newman_counts_and_that_of_cucumber_is_a_gap() {
+    let newman = |path: &Path, passed| {
+        let failures = if passed { "" } else { r#"{"error":{}}"# };
+        let stats = r#"{"requests":{"total":3},"assertions":{"total":5}}"#;
+        let run = format!(r#"{{"stats":{stats},"failures":[{failures}]}}"#);
+        let report = format!(r#"{{"collection":{{"item":[{{"request":{{}}}}]}},"run":{run}}}"#);
+        fs::write(path, report).unwrap();
+    };
+    assert_eq!(gate_with("api.json", |path, _| newman(path, true)), 0);
+    assert_eq!(gate_with("api.json", newman), 1);
+    let cucumber = r#"[{"keyword":"Feature","elements":[{"steps":[]}]}]"#;
+    assert_eq!(gate_with("ui.json", |path, _| fs::write(path, cucumber).unwrap()), 2);
+}
+
+#[test]
+fn a_compressed_file_is_a_gap_only_if_it_has_results() {
+    for (name, content, status) in [
+        ("jest.json", r#"{"numFailedTests":1}"#, 2),
+        ("ui.xml", "<testsuite/>", 2),
+        ("pods.json", r#"{"items":[]}"#, 0),
+        ("coverage.xml", "<coverage/>", 0),
+    ] {
+        let compressed = |path: &Path, _| {
+            fs::write(path, content).unwrap();
+            assert!(Command::new("gzip").arg(path).status().unwrap().success());
+        };
+        assert_eq!(gate_with(name, compressed), status, "{name}");
+    }
+}
+
+#[test]
+fn a_link_that_is_named_like_results_is_a_gap_in_any_archive() {
+    let link = format!("{}junit.xml", "directory/".repeat(20));
+    let in_tar = |path: &Path, _| {
+        let source = tempfile::tempdir().unwrap();
+        fs::create_dir_all(source.path().join(&link).parent().unwrap()).unwrap();
+        symlink("/nowhere", source.path().join(&link)).unwrap();
+        let tar =
+            Command::new("tar").arg("-czf").arg(path).arg(&link).current_dir(&source).status();
+        assert!(tar.unwrap().success());
+    };
+    assert_eq!(gate_with("more.tgz", in_tar), 2);
+    let in_zip = |path: &Path, _| {
+        let mut zip = zip::ZipWriter::new(fs::File::create(path).unwrap());
+        zip.add_symlink(&link, "/nowhere", zip::write::SimpleFileOptions::default()).unwrap();
+        zip.finish().unwrap();
+    };
+    assert_eq!(gate_with("more.zip", in_zip), 2);
+}
+
+#[test]
+fn samples_in_an_archive_of_source_code_do_not_count() {
+    let failing = junit(&[("sample", "fails", false)]);
+    assert_eq!(gate_with("src.tgz", |path, _| pack(path, "a/testdata/junit.xml", &failing)), 0);
+}
+
+#[test]
+fn tests_that_vanish_with_their_report_have_stopped_running() {
+    for (name, passed, status) in
+        [("ui.xml", true, 1), ("ui.xml", false, 1), ("ui.tgz", true, 1), ("TEST-Ui.xml", true, 0)]
+    {
+        let report = junit(&[("ui", "opens", passed)]);
+        let only_first = |path: &Path, is_first| match is_first {
+            true if name.ends_with(".tgz") => pack(path, "ui.xml", &report),
+            true => fs::write(path, &report).unwrap(),
+            false => {}
+        };
+        assert_eq!(gate_with(name, only_first), status, "{name} {passed}");
+    }
+    let deleted = |path: &Path, is_first| {
+        let tests = [("ui", "opens", true), ("ui", "closes", true)];
+        fs::write(path, junit(&tests[..if is_first { 2 } else { 1 }])).unwrap();
+    };
+    assert_eq!(gate_with("ui.xml", deleted), 0);
 }
