@@ -91,9 +91,11 @@ impl Run {
             {
                 let is_between_groups = process.has_no_attempts()
                     && (process.has_requested_group() || process.is_released());
-                // A container with a failed step finishes first, or its next step would fail too.
+                // A container with a failed step finishes first, or its next step would fail too. The group of a side
+                // session finishes like a parallel one, because none follows it.
+                let mut running = process.running_attempts().iter();
                 let is_serial = session.phase == Phase::Serial
-                    && !process.running_attempts().iter().any(|running| running.has_failed);
+                    && !running.any(|running| running.has_failed || session.is_side);
                 (is_between_groups || is_serial)
                     .then_some((StopMode::Interrupt, StopReason::TargetStops))
             }

@@ -195,6 +195,21 @@ fn slow_the_host_port_spec_waits_for_its_phase_if_it_may_not_overlap() {
 }
 
 #[test]
+fn slow_fail_fast_lets_the_host_port_spec_finish() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let cluster = lab.cluster("west");
+    let run =
+        start_gated(&scratch, &cluster, &[FLAG, "--fail-fast", "--env=SHAPED_FAIL=suspended"]);
+    wait_for("both specs", || (spec_events(&run.stdout()).len() == 2).then_some(()));
+    scratch.write("gate.parallel", "");
+    run.wait_for_text("session-closed");
+    scratch.open_gate();
+    let _ = run.wait().expect(2);
+    let report = scratch.results().report("v1.36.2");
+    assert_eq!(["passed", "failed", "interrupted"].map(|state| report.count(state)), [1, 1, 0]);
+}
+
+#[test]
 fn slow_a_run_that_is_stopped_during_the_overlap_resumes() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("west");
