@@ -175,7 +175,7 @@ impl Environment {
                     TargetForecast {
                         expected,
                         range: (low, high),
-                        limit: target_lower_bound(scenario, id),
+                        limit: self.target_lower_bound(scenario, id),
                         critical: critical_path(&simulated, id),
                         with_cluster: what_if_ends[0],
                         with_processes: what_if_ends[1],
@@ -224,10 +224,20 @@ impl Environment {
                 |tenths: usize| ends.get(ends.len() * tenths / 10).copied().unwrap_or(expected);
             let low = decile(1)
                 .min(expected)
-                .min(without_overhead.as_ref().map_or(target_lower_bound(scenario, id), end));
+                .min(without_overhead.as_ref().map_or(self.target_lower_bound(scenario, id), end));
             (id, InitialForecast { expected, low, high: decile(9).max(expected) })
         });
         Ok(forecasts.collect())
+    }
+
+    /// The lower bound on a target's duration on its clusters. A group that may overlap counts as a parallel one.
+    fn target_lower_bound(&self, scenario: &Scenario, id: TargetId) -> Duration {
+        let sizes =
+            Vec::from_iter(clusters_of(scenario, id).map(|cluster| scenario.slots(cluster)));
+        let overlapping = self.hints.get(&id).and_then(|hints| hints.overlapping);
+        let mut plan = scenario.targets[id.0 as usize].plan.clone();
+        plan.groups.iter_mut().for_each(|group| group.serial &= Some(group.id) != overlapping);
+        lower_bound(&plan, &sizes).unwrap_or_default()
     }
 
     /// Whether the high end of a target's range is meaningful. On a shared host it depends on the host's unknown speed.
@@ -315,14 +325,6 @@ fn clusters_of(scenario: &Scenario, target: TargetId) -> impl Iterator<Item = &C
     ids.filter_map(|id| scenario.clusters.get(id.0 as usize))
 }
 
-/// The lower bound on a target's duration on its clusters.
-fn target_lower_bound(scenario: &Scenario, id: TargetId) -> Duration {
-    let sizes: Vec<u32> =
-        clusters_of(scenario, id).map(|cluster| scenario.slots(cluster)).collect();
-    let target = scenario.targets.get(id.0 as usize);
-    target.and_then(|target| lower_bound(&target.plan, &sizes)).unwrap_or_default()
-}
-
 /// Random durations around the expected ones.
 fn random_durations(scenario: &Scenario, environment: &Environment, seed: u64) -> ActualDurations {
     let mut rng = SeededRng(seed);
@@ -396,16 +398,23 @@ fn critical_path(simulated: &SimulatedRun, id: TargetId) -> Vec<GroupExecution> 
         .filter(|execution| execution.serial)
         .copied()
         .collect();
-    let last_parallel = executions()
-        .filter(in_last_session)
-        .filter(|execution| !execution.serial)
-        .max_by_key(|execution| execution.to);
-    if let Some(last_parallel) = last_parallel {
-        let on_same_process = |execution: &&GroupExecution| {
-            !execution.serial && execution.process == last_parallel.process
-        };
-        path.extend(executions().filter(on_same_process).copied());
+    let parallel = || executions().filter(in_last_session).filter(|execution| !execution.serial);
+    let last_process = parallel().max_by_key(|execution| execution.to).map(|last| last.process);
+    let mut chain =
+        Vec::from_iter(parallel().filter(|execution| Some(execution.process) == last_process));
+    // A group beside them delays the serial ones if it ends last, or if that process had to wait for its slot.
+    let beside = executions().find(|execution| {
+        execution.is_beside && execution.cluster == last.cluster && !in_last_session(execution)
+    });
+    if let Some(beside) = beside {
+        if chain.iter().all(|execution| execution.to <= beside.to) {
+            chain.clear();
+        }
+        if chain.iter().all(|execution| execution.from >= beside.to) {
+            chain.push(beside);
+        }
     }
+    path.extend(chain);
     path.sort_by_key(|execution| execution.from);
     path
 }

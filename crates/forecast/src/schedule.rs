@@ -34,6 +34,8 @@ pub struct GroupExecution {
     pub group: GroupId,
     /// Whether the group had the cluster to itself.
     pub serial: bool,
+    /// Whether it is a serial group that ran in a session of its own, beside parallel ones.
+    pub is_beside: bool,
     /// Whether the group finished. Otherwise it was lost with its worker.
     pub sealed: bool,
     /// When the group started.

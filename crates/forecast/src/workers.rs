@@ -209,13 +209,16 @@ impl Simulation<'_> {
             return;
         };
         let plan = self.plans.get(&(attempt.target, attempt.group));
+        let is_serial = process.orders.serial.is_some()
+            || plan.is_some_and(|plan| plan.needs_exclusive_cluster());
+        let is_beside = self.scheduler.is_side_session(id.session);
         self.result.bars.push(GroupExecution {
             target: attempt.target,
             cluster: process.cluster,
             process: id,
             group: attempt.group,
-            serial: process.orders.serial.is_some()
-                || plan.is_some_and(|plan| plan.needs_exclusive_cluster()),
+            serial: is_serial && !is_beside,
+            is_beside,
             sealed: has_completed,
             from: process.group_started_at.since(Moment::default()),
             to: self.elapsed(),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_model::plan::BuiltInLimit;
-use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, WorkerId};
+use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, SessionId, TargetId, WorkerId};
 
 use crate::Scheduler;
 use crate::policy::limit::usable_cpus;
@@ -157,6 +157,11 @@ impl Scheduler {
         others
             .chain(self.run.clusters.get(&id))
             .any(|state| state.concurrency_limit.overloaded_since.is_some())
+    }
+
+    /// Whether a session runs one serial group beside the parallel groups of another session.
+    pub fn is_side_session(&self, id: SessionId) -> bool {
+        self.run.sessions.get(&id).is_some_and(|session| session.is_side)
     }
 
     /// Estimates a cluster's CPU contention, as the number of running groups of unknown load per CPU. If there are any

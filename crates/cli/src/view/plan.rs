@@ -117,9 +117,7 @@ impl<'a> PlanView<'a> {
         let bars = self.forecast.course.bars.iter().filter(|bar| bar.cluster == cluster);
         let mut rows: BTreeMap<(bool, u32), ProcessRow<'a>> = BTreeMap::new();
         for bar in bars {
-            let hints = self.environment.hints.get(&bar.target);
-            let overlaps = hints.is_some_and(|hints| hints.overlapping == Some(bar.group));
-            rows.entry((overlaps, bar.process.number.0)).or_default().bars.push(bar);
+            rows.entry((bar.is_beside, bar.process.number.0)).or_default().bars.push(bar);
         }
         rows.into_values().collect()
     }

@@ -52,11 +52,32 @@ fn the_critical_path_leads_from_the_longest_process_to_the_serial_groups() {
 }
 
 #[test]
+fn a_group_that_overlaps_counts_in_the_lower_bound_and_the_critical_path() {
+    let hints = Hints { overlapping: Some(GroupId(0)), ..Hints::default() };
+    let environment = Environment { hints: [(TargetId(0), hints)].into(), ..Default::default() };
+    // The processes, the seconds of two parallel groups, and the critical path with its length.
+    for (processes, parallel, path, seconds) in [
+        (3, [200, 30], &[2, 1][..], 210),
+        (3, [50, 30], &[0, 1], 110),
+        (2, [150, 140], &[0, 3, 1], 250),
+        (1, [50, 30], &[2, 3, 0, 1], 190),
+    ] {
+        let groups = [(true, 100), (true, 10), (false, parallel[0]), (false, parallel[1])];
+        let forecast = environment.forecast(&make_scenario(&[&[processes]], &groups)).unwrap();
+        let target = &forecast.targets[0];
+        assert_eq!(target.expected.as_secs(), seconds, "{processes} {parallel:?}");
+        assert!(target.limit <= target.expected, "{processes} {parallel:?}");
+        assert_eq!(Vec::from_iter(target.critical.iter().map(|bar| bar.group.0)), path);
+        assert_eq!(forecast.course.bars.iter().any(|bar| bar.is_beside), processes > 1);
+    }
+}
+
+#[test]
 fn no_simulation_beats_the_lower_bound() {
     let groups = [&[(false, 10); 40][..], &[(true, 10); 5]].concat();
     let limit = |clusters: &[&[u32]]| {
         let scenario = make_scenario(clusters, &groups);
-        let limit = target_lower_bound(&scenario, TargetId(0));
+        let limit = Environment::default().target_lower_bound(&scenario, TargetId(0));
         assert!(
             limit <= simulate(&scenario, &ActualDurations::new()).expect("it ends").end(),
             "{clusters:?}"
