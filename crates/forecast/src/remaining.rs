@@ -53,11 +53,9 @@ pub fn remaining_times(
         else {
             return end.saturating_sub(elapsed);
         };
-        let parallel = simulation
-            .result
-            .bars
-            .iter()
-            .filter(|execution| execution.target == target && !execution.serial);
+        let parallel = simulation.result.bars.iter().filter(|execution| {
+            execution.target == target && !execution.serial && !execution.is_beside
+        });
         let parallel_end = parallel.map(|execution| execution.to).max().unwrap_or(elapsed);
         let longest = scheduler
             .longest_remaining_group_time(target, now)
@@ -65,12 +63,9 @@ pub fn remaining_times(
         // Some clusters may run serial specs during the parallel phase, so the target takes at least as long as any one
         // cluster's serial specs.
         let mut serial_time_by_cluster = BTreeMap::<_, Duration>::new();
-        for execution in simulation
-            .result
-            .bars
-            .iter()
-            .filter(|execution| execution.target == target && execution.serial)
-        {
+        for execution in simulation.result.bars.iter().filter(|execution| {
+            execution.target == target && (execution.serial || execution.is_beside)
+        }) {
             *serial_time_by_cluster.entry(execution.cluster).or_default() += execution.length();
         }
         serial_time_by_cluster
