@@ -133,8 +133,8 @@ pub(crate) struct ColumnResults {
     /// Whether the run is complete enough to show which tests were filtered out or removed.
     #[serde(rename = "is_whole")]
     pub(crate) is_complete: bool,
-    /// How many files had its tests.
-    pub(crate) report_count: usize,
+    /// How many files had its tests, if another tool has run them.
+    pub(crate) report_count: Option<usize>,
     #[serde(rename = "recorded")]
     pub(crate) metadata: Option<TargetRunMetadata>,
     /// The `name` of a Multibeam run, if it could be read.

@@ -28,6 +28,9 @@ use crate::model::{Run, TargetRun};
 use crate::roster::SpecRoster;
 use crate::test::Test;
 
+/// How tools name a report that comes and goes with one class of tests.
+const PER_CLASS_PREFIXES: [&str; 3] = ["TEST-", "TESTS-", "SPEC-"];
+
 /// Called for each spec in a Ginkgo JSON report, with the report's directory as in [`TargetRun::directories`].
 pub type SpecObserver<'a> = &'a mut dyn FnMut(&str, &SpecSummary, &RawValue);
 
@@ -225,6 +228,9 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
             _ => return directory.prow_build.get_or_insert_default().add(&format, input),
         };
         let file_tests = content.take_tests();
+        let is_per_class =
+            PER_CLASS_PREFIXES.iter().any(|start| file_name_lossy(path).starts_with(start));
+        let is_counted = !file_tests.is_empty() && !is_per_class;
         let (ginkgo_tests, tests) = if format == Format::Ginkgo {
             (file_tests, Vec::new())
         } else {
@@ -238,7 +244,7 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
             ginkgo_tests,
             tests,
             has_results: true,
-            report_count: usize::from(!file_name_lossy(path).starts_with("TEST-")),
+            report_count: usize::from(is_counted),
             suites: content.suites,
             may_hide_specs: content.may_hide_specs,
             started: content.started,
@@ -381,7 +387,8 @@ impl DirectoryResults {
     fn fill_target(self, path: &Path, target: &mut TargetRun, run: &mut Run) {
         let mut status = self.reported_status;
         (target.started, target.suites) = (self.started, self.suites);
-        (target.may_hide_specs, target.report_count) = (self.may_hide_specs, self.report_count);
+        (target.may_hide_specs, target.report_count) =
+            (self.may_hide_specs, Some(self.report_count));
         if let Some(log) = &self.log {
             let version = |component| {
                 Some(&log.versions.iter().find(|line| line.component == component)?.version)

@@ -72,8 +72,9 @@ pub struct TargetRun {
     /// Whether specs that never ran may look unselected. This happens in the JUnit file of a suite that `--fail-fast`
     /// stopped.
     pub may_hide_specs: bool,
-    /// How many files had its tests. The files `TEST-*` do not count, because each comes and goes with one class.
-    pub report_count: usize,
+    /// How many files had its tests, except those for one class each. `None` for a run of Multibeam, which records what
+    /// it expects.
+    pub report_count: Option<usize>,
     /// Whether its suite is known to have a `TestMain` that may fail after the specs.
     pub may_fail_in_test_main: bool,
     /// Whether suite processes were stopped or lost on the way.

@@ -25,8 +25,8 @@ pub struct RunCoverage<'a> {
     pub filters: &'a Filters,
     /// Whether the run is complete enough to show which tests were filtered out or removed.
     pub is_complete: bool,
-    /// How many files had its tests.
-    pub report_count: usize,
+    /// How many files had its tests, if another tool has run them.
+    pub report_count: Option<usize>,
     /// The run's recorded metadata, if Multibeam ran it.
     pub metadata: Option<&'a TargetRunMetadata>,
     /// For each spec that was skipped after a failure in its Ordered container, the spec that failed.

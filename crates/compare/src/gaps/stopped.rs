@@ -34,6 +34,8 @@ struct Absence<'a> {
     /// The newest run without the spec, from which `cause` and `message` come.
     newest: usize,
     cause: NotRunCause,
+    /// Since when it has had this cause.
+    first_with_cause: usize,
     message: &'a str,
 }
 
@@ -157,15 +159,16 @@ fn runs_before_suite_shrank(runs: &[&RunCoverage<'_>], specs: &[&TrackedSpec<'_>
 }
 
 impl TrackedSpec<'_> {
-    /// Whether the spec has disappeared together with a report, which has not come back. A run of Multibeam needs no
-    /// such guess: it records what it expects.
+    /// Whether the spec has disappeared together with a report, which has not come back.
     fn has_lost_its_report(&self, runs: &[&RunCoverage<'_>]) -> bool {
         let Some((absence, last_run)) = self.absence.zip(self.last_run) else { return false };
         let has_fewer = |index: usize| {
-            runs[index].metadata.is_none() && runs[index].report_count < runs[last_run].report_count
+            let counts = runs[index].report_count.zip(runs[last_run].report_count);
+            counts.is_some_and(|(now, before)| now < before)
         };
         absence.cause == NotRunCause::Removed
-            && has_fewer(absence.first_run)
+            && self.is_listed_when_passing
+            && has_fewer(absence.first_with_cause)
             && has_fewer(absence.newest)
     }
 
@@ -217,8 +220,16 @@ fn track_specs<'a>(runs: &[&'a RunCoverage<'_>]) -> BTreeMap<&'a str, TrackedSpe
             let (since, runs) = spec
                 .absence
                 .map_or((index, 1), |absence| (absence.first_run, absence.run_count + 1));
-            spec.absence =
-                Some(Absence { first_run: since, run_count: runs, newest: index, cause, message });
+            let same_cause = spec.absence.filter(|absence| absence.cause == cause);
+            let first_with_cause = same_cause.map_or(index, |absence| absence.first_with_cause);
+            spec.absence = Some(Absence {
+                first_run: since,
+                run_count: runs,
+                newest: index,
+                cause,
+                first_with_cause,
+                message,
+            });
         }
         previous = if run.is_complete { Some(run) } else { previous };
     }

@@ -46,7 +46,7 @@ fn timeline<'a>(
             pending,
             filters,
             is_complete: true,
-            report_count: 1,
+            report_count: None,
             metadata: None,
             blockers: [].into(),
         }
@@ -159,4 +159,21 @@ fn a_spec_runs_nowhere_if_each_target_skips_it_in_its_own_way() {
     assert_eq!(nowhere.reason, "needs two nodes; one family (skip dual)");
     let [lost] = &actual.stopped[..] else { panic!("{actual:?}") };
     assert_eq!(lost.targets, ["t", "u"]);
+}
+
+#[test]
+fn a_spec_is_lost_if_it_disappears_with_a_report() {
+    let filters = Filters::default();
+    for (letters, reports, is_loss) in [
+        ("PP-", [2, 2, 1], true),
+        ("PS-", [2, 2, 1], true),
+        ("P--", [2, 1, 2], false),
+        ("P--", [2, 2, 1], false),
+        ("-U-", [1, 2, 1], false),
+    ] {
+        let mut nights = timeline("t", &[("a", letters), ("b", "PPP")], &filters);
+        nights.runs.iter_mut().zip(reports).for_each(|(run, count)| run.report_count = Some(count));
+        let has_loss = gaps(&[nights]).stopped.iter().any(|group| group.is_coverage_loss());
+        assert_eq!(has_loss, is_loss, "{letters} {reports:?}");
+    }
 }

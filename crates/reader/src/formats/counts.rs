@@ -28,59 +28,64 @@ pub(crate) struct Tool {
     keys: &'static [&'static str],
     /// A count that every finished report has. It is zero if no test ran.
     ran: &'static str,
-    passed: &'static str,
+    /// `None` if that is `ran` without the failures.
+    passed: Option<&'static str>,
     /// Numbers, lists, and flags that are zero, empty, or true unless something has failed.
     failed: &'static [&'static str],
 }
 
-const TOOLS: [Tool; 7] = [
+const RSPEC: Tool = Tool {
+    name: "RSpec",
+    keys: &["examples", "full_description"],
+    ran: "summary.example_count",
+    passed: None,
+    failed: &["summary.failure_count", "summary.errors_outside_of_examples_count"],
+};
+
+const TOOLS: [Tool; 8] = [
     Tool {
         name: "Jest or Vitest",
         keys: &["numFailedTests"],
         ran: "numPassedTests",
-        passed: "numPassedTests",
+        passed: Some("numPassedTests"),
         failed: &["numFailedTests", "numFailedTestSuites", "success"],
     },
     Tool {
         name: "Mocha",
         keys: &["stats", "suites", "passes", "failures"],
         ran: "stats.passes",
-        passed: "stats.passes",
+        passed: Some("stats.passes"),
         failed: &["stats.failures"],
     },
     Tool {
         name: "Playwright",
         keys: &["config", "forbidOnly", "rootDir"],
         ran: "stats.expected",
-        passed: "stats.expected",
+        passed: Some("stats.expected"),
         failed: &["stats.unexpected", "errors"],
     },
     Tool {
         name: "pytest",
         keys: &["exitcode", "summary", "collected"],
         ran: "summary.total",
-        passed: "summary.passed",
+        passed: Some("summary.passed"),
         failed: &["summary.failed", "summary.error", "exitcode"],
     },
     Tool {
         name: "a CTRF reporter",
         keys: &["results", "tool", "pending"],
         ran: "results.summary.passed",
-        passed: "results.summary.passed",
+        passed: Some("results.summary.passed"),
         failed: &["results.summary.failed"],
     },
-    Tool {
-        name: "RSpec",
-        keys: &["examples", "full_description"],
-        ran: "summary.example_count",
-        passed: "summary.example_count",
-        failed: &["summary.failure_count", "summary.errors_outside_of_examples_count"],
-    },
+    RSPEC,
+    // If a file cannot be loaded, there are no examples.
+    Tool { keys: &["errors_outside_of_examples_count"], ..RSPEC },
     Tool {
         name: "Newman",
         keys: &["collection", "item", "request"],
-        ran: "run.stats.requests.total",
-        passed: "run.stats.assertions.total",
+        ran: "run.stats.assertions.total",
+        passed: None,
         failed: &["run.failures"],
     },
 ];
@@ -106,9 +111,12 @@ pub(crate) fn read(
         .failed
         .iter()
         .find_map(|key| Some((key, count(report, key).filter(|count| *count > 0)?)));
-    let (failed, passed) =
-        (failure.map_or(0, |(_, count)| count), count(report, tool.passed).unwrap_or(0));
-    if is_broken(failed, failed.saturating_add(passed)) {
+    let failed = failure.map_or(0, |(_, count)| count);
+    let total = match tool.passed {
+        Some(passed) => failed.saturating_add(count(report, passed).unwrap_or(0)),
+        None => count(report, tool.ran).unwrap_or(0),
+    };
+    if is_broken(failed, total) {
         let reason = format!("most tests of {} failed", tool.name);
         content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotAllRan(reason)));
     }

@@ -174,6 +174,25 @@ fn the_report_of_newman_counts_and_that_of_cucumber_is_a_gap() {
 }
 
 #[test]
+fn a_run_of_rspec_that_is_broken_is_no_flake() {
+    for report in [
+        r#"{"examples":[{"full_description":"a"}],"summary":{"example_count":50,"failure_count":50}}"#,
+        r#"{"examples":[],"summary":{"example_count":0,"errors_outside_of_examples_count":1}}"#,
+    ] {
+        let status = gate_with("ui.json", |path, _| fs::write(path, report).unwrap());
+        assert_ne!(status, 0, "{report}");
+    }
+    let home = tempfile::tempdir().unwrap();
+    for (night, failed) in [(1, 0), (2, 50)] {
+        write_build(home.path(), night, true, &[("api", "lists", true)]);
+        let summary = format!(r#"{{"example_count":50,"failure_count":{failed}}}"#);
+        let report = format!(r#"{{"examples":[{{"full_description":"a"}}],"summary":{summary}}}"#);
+        write(home.path(), &format!("logs/job/{night}/artifacts/ui.json"), &report);
+    }
+    assert_eq!(run(home.path(), &["logs", "--gate"]).0, 2);
+}
+
+#[test]
 fn a_compressed_file_is_a_gap_only_if_it_has_results() {
     for (name, content, status) in [
         ("jest.json", r#"{"numFailedTests":1}"#, 2),
@@ -218,7 +237,7 @@ fn samples_in_an_archive_of_source_code_do_not_count() {
 #[test]
 fn tests_that_vanish_with_their_report_have_stopped_running() {
     for (name, passed, status) in
-        [("ui.xml", true, 1), ("ui.xml", false, 1), ("ui.tgz", true, 1), ("TEST-Ui.xml", true, 0)]
+        [("ui.xml", true, 1), ("ui.xml", false, 0), ("ui.tgz", true, 1), ("TEST-Ui.xml", true, 0)]
     {
         let report = junit(&[("ui", "opens", passed)]);
         let only_first = |path: &Path, is_first| match is_first {
@@ -233,4 +252,9 @@ fn tests_that_vanish_with_their_report_have_stopped_running() {
         fs::write(path, junit(&tests[..if is_first { 2 } else { 1 }])).unwrap();
     };
     assert_eq!(gate_with("ui.xml", deleted), 0);
+    let emptied = |path: &Path, is_first| {
+        let report = junit(&[("ui", "opens", true)]);
+        fs::write(path, if is_first { &report } else { "<testsuites/>" }).unwrap();
+    };
+    assert_eq!(gate_with("ui.xml", emptied), 1);
 }
