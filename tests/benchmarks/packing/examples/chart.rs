@@ -42,7 +42,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .margin(12)
         .x_label_area_size(44)
         .y_label_area_size(52)
-        .build_cartesian_2d(0.7..8.7, 0.0..38.0)?;
+        .build_cartesian_2d(0.7..8.7, 0.0..31.0)?;
     let format_integer = |value: &f64| format!("{value:.0}");
     let mut mesh = chart.configure_mesh();
     mesh.x_desc("clusters").y_desc("minutes").x_labels(8).y_labels(8).label_style(font.clone());
