@@ -222,9 +222,11 @@ impl Environment {
             ends.sort_unstable();
             let decile =
                 |tenths: usize| ends.get(ends.len() * tenths / 10).copied().unwrap_or(expected);
-            let low = decile(1)
-                .min(expected)
-                .min(without_overhead.as_ref().map_or(self.target_lower_bound(scenario, id), end));
+            let low = decile(1).min(expected).min(
+                without_overhead
+                    .as_ref()
+                    .map_or_else(|| self.target_lower_bound(scenario, id), end),
+            );
             (id, InitialForecast { expected, low, high: decile(9).max(expected) })
         });
         Ok(forecasts.collect())

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use multibeam_model::spec_id::{NameSource, SpecList};
+use multibeam_model::spec_text::collapse_white_space;
 
 use crate::results::{Results, TextId};
 
@@ -231,7 +232,7 @@ impl Note {
 
 /// The line that lists a test of a target as a known failure.
 pub(crate) fn known_line(target: &str, test: &str) -> String {
-    let name = Vec::from_iter(test.split_whitespace()).join(" ");
+    let name = collapse_white_space(test);
     // A leading `key=value` would be read as a label, so the key is left out.
     let key = name.split_once('=').map(|(key, _)| key).filter(|key| is_label_key(key));
     format!("known target={} {}", as_word(target), &name[key.map_or(0, str::len)..])
