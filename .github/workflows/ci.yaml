@@ -26,10 +26,10 @@ jobs:
     # As root on Debian, .ci/run installs what its tests need. Those that cut networks and fill up disks make
     # namespaces and mounts. --init reaps the processes that tests orphan. A kubelet needs the host's cgroups.
     container:
-      image: rust:1.95.0-trixie
+      image: rust:1.100.1-trixie
       options: --privileged --init --cgroupns host
     env:
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
       MULTIBEAM_NODE_TESTS: required
     steps:
       - uses: actions/checkout@v7
@@ -39,8 +39,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: stable
+          go-version-file: tests/suites/go.mod
           cache: false
+      - uses: actions/setup-python@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version-file: tools/manual/package.json
+          package-manager-cache: false
       - uses: actions/cache@v6
         with:
           path: |
@@ -56,7 +61,7 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           rustup component add clippy rustfmt
           apt-get update
-          apt-get install --yes --no-install-recommends python3-venv systemd
+          apt-get install --yes --no-install-recommends systemd
       # It keeps the builds of third-party crates, and never those of the workspace.
       - uses: Swatinem/rust-cache@v2
         with:

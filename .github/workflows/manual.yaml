@@ -23,6 +23,10 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v7
+        with:
+          node-version-file: tools/manual/package.json
+          package-manager-cache: false
       - id: pages
         uses: actions/configure-pages@v6
       - run: make docs

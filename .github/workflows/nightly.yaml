@@ -11,7 +11,7 @@ permissions:
   contents: read
 
 env:
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   fuzz:
@@ -44,7 +44,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: stable
+          go-version-file: tests/suites/go.mod
           cache: false
       - run: rustup toolchain install --profile minimal "$RUSTUP_TOOLCHAIN"
       # The searches choose new seeds themselves, and the simulation is told where to begin.
@@ -60,7 +60,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: rust:1.95.0-trixie
+      image: rust:1.100.1-trixie
       options: --privileged --init
     env:
       MULTIBEAM_NETWORK_TESTS: required
@@ -71,7 +71,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: stable
+          go-version-file: tests/suites/go.mod
           cache: false
       - run: tools/soak services
       - if: failure()

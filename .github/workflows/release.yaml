@@ -16,11 +16,11 @@ jobs:
     timeout-minutes: 180
     # As root on Debian, deploy/program installs the compiler for arm64.
     container:
-      image: rust:1.95.0-trixie
+      image: rust:1.100.1-trixie
       # deploy/test-names creates namespaces.
       options: --privileged
     env:
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
     steps:
       - uses: actions/checkout@v7
         with:

@@ -1,6 +1,6 @@
 # Builds the image with Docker: docker build -f deploy/image/Dockerfile -t multibeam:0.9.0 .
 # deploy/image/build creates the same image without Docker.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-trixie AS build
 WORKDIR /src
 COPY . .
 # The Rust of this image, whatever rust-toolchain.toml says.

@@ -7,7 +7,7 @@ periodics:
       preset-dind-enabled: "true"
     spec:
       containers:
-        # An image with Docker, kind, kubetest2, and its kind deployer and ginkgo tester.
+        # An image with Docker, kind, kubectl, kubetest2, and its kind deployer and ginkgo tester.
         - image: IMAGE
           securityContext:
             privileged: true

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_model::Timestamp;
+use multibeam_model::binary;
 use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_model::spec_text::{TestKey, collapse_white_space};
 use serde::{Deserialize, Serialize};
@@ -117,7 +118,7 @@ pub enum HistoryError {
     },
     /// The bytes are damaged.
     #[error("damaged history")]
-    Damaged(#[source] postcard::Error),
+    Damaged(#[source] binary::Error),
     /// There are no bytes.
     #[error("empty history")]
     Empty,
@@ -292,8 +293,7 @@ impl History {
 
     /// The bytes that are sent to others: a format number, then postcard.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![FORMAT])
-            .expect("writing to memory cannot fail and every type has a known shape")
+        binary::append(vec![FORMAT], self)
     }
 
     /// Decodes the output of [`History::encode`].

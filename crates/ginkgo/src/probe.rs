@@ -84,7 +84,6 @@ enum Phase {
     Serial,
 }
 
-pub use ListedSpec as Told; // Alias for compatibility.
 /// A spec as the process reported it.
 #[derive(Debug, Clone)]
 pub struct ListedSpec {

@@ -67,7 +67,7 @@ impl ResultsCache {
 
     /// Encodes the cache as bytes.
     pub fn write(&self, version: &str) -> Vec<u8> {
-        let content = postcard::to_stdvec(self).unwrap_or_default();
+        let content = postcard::to_vec(self).unwrap_or_default();
         [digest(&content, version), content].concat()
     }
 

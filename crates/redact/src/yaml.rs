@@ -65,7 +65,7 @@ fn visit(document: &mut Document<'_>, yaml: &str) {
             // A null value may have no span in the source.
             Event::Scalar(text, ScalarStyle::Plain, ..) if matches!(&*text, "" | "~") => {}
             Event::Scalar(text, style, ..) => {
-                let start = byte_offset(span.start.index());
+                let mut start = byte_offset(span.start.index());
                 // Find the closing quote here, because the parser's span for a quoted scalar includes its trailing
                 // comment.
                 let end = match style {
@@ -75,6 +75,11 @@ fn visit(document: &mut Document<'_>, yaml: &str) {
                     ScalarStyle::SingleQuoted => end_of_single_quoted(yaml.as_bytes(), start),
                     _ => byte_offset(span.end.index()),
                 };
+                if matches!(style, ScalarStyle::Literal | ScalarStyle::Folded) {
+                    // The span of a block begins with its header, which must stay, and may end with a comment.
+                    let content = yaml[start..end].split_once(['\n', '\r']).unwrap_or_default().1;
+                    start = end - content.trim_ascii_start().len();
+                }
                 redact_comments(document, last_end.min(start)..start);
                 last_end = end;
                 match style {

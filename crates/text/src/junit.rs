@@ -55,7 +55,7 @@ type Xml = Writer<Vec<u8>>;
 
 /// Renders a JUnit file. Characters that XML forbids are written as escape codes.
 pub fn write(suites: &[Suite]) -> String {
-    let mut xml = Writer::new_with_indent(Vec::new(), b' ', 2);
+    let mut xml = Writer::new_with_indent(Vec::new(), ' ', 2);
     write_document(&mut xml, suites).expect("writing to memory does not fail");
     // The file may be printed in a CI job. Escape CI commands as character references, which preserve the values.
     let text = String::from_utf8_lossy(xml.get_ref());

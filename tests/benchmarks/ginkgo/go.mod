@@ -1,3 +1,3 @@
 module multibeam/bench
 
-go 1.22.0
+go 1.27.0

@@ -1,6 +1,6 @@
 module multibeam/suites
 
-go 1.23.0
+go 1.27.0
 
 require github.com/onsi/ginkgo/v2 v2.28.0
 

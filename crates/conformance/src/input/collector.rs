@@ -285,7 +285,7 @@ fn parse_into(
                 None => Err(ProductError::Size),
             };
             let is_not_cncf_format = parsed.as_ref().is_ok_and(Product::is_multibeam_format);
-            evidence.product = Some((name, parsed)).filter(|_| !is_not_cncf_format);
+            evidence.product = (!is_not_cncf_format).then_some((name, parsed));
         }
         FileRole::RequiredTests => {
             let parsed = match read_at_most(input, MAX_SMALL_FILE_BYTES).map_err(io_error)? {

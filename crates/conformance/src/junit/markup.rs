@@ -108,7 +108,7 @@ impl<R: Read> XmlParser<R> {
         let mut last = [0; 2];
         loop {
             let byte = self.read_byte()?;
-            if (last, byte) == ([b'-', b'-'], b'>') {
+            if (last, byte) == (*b"--", b'>') {
                 return Ok(None);
             }
             last = [last[1], byte];

@@ -101,7 +101,7 @@ fn for_each_zip_file(file: File, on_member: &mut MemberCallback<'_>) -> io::Resu
     for index in 0..archive.len() {
         let mut entry = archive.by_index(index).map_err(invalid)?;
         if entry.is_file() && entry.size() > 0 {
-            on_member(&PathBuf::from(entry.name()), &mut entry)?;
+            on_member(&PathBuf::from(&*entry.name().map_err(invalid)?), &mut entry)?;
             // Verify the checksum of skipped members too, because a corrupt log may not be recognised as a log.
             drain(&mut entry)?;
         }

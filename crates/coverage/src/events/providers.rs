@@ -79,7 +79,7 @@ fn resource_uri_and_object(method: &str, verb: &str, name: &str) -> Option<(Stri
     let (namespace, rest) = match rest {
         ["namespaces", namespace, rest @ ..] if rest.first() == Some(&resource) => {
             // GKE may name a Namespace object `namespaces/a/namespaces/a`, although it is cluster-scoped.
-            (Some(*namespace).filter(|_| resource != "namespaces"), rest)
+            ((resource != "namespaces").then_some(*namespace), rest)
         }
         _ => (None, rest),
     };

@@ -7,7 +7,7 @@ use csv::StringRecord;
 use encoding_rs_io::DecodeReaderBytes;
 
 /// The supported field delimiters.
-const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
+const DELIMITERS: [u8; 3] = *b",;\t";
 
 /// How many rows are searched for the header.
 const HEADER_SEARCH_ROWS: usize = 10;

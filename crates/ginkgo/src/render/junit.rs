@@ -200,10 +200,7 @@ fn write_case<W: Write>(
     if flavor == JunitFlavor::Complete
         || !matches!(spec.state, SpecState::Passed | SpecState::Skipped)
     {
-        let mut printer = Printer::new(Vec::new());
-        let items = timeline::items(spec, TimelineDetail::VeryVerbose);
-        timeline::print(&mut printer, 0, spec, &items, TimelineDetail::VeryVerbose, dialect)?;
-        let text = printer.into_inner();
+        let text = timeline_text(spec, dialect)?;
         if !text.is_empty() {
             xml.text_element("system-err", &[], &text)?;
         }
@@ -294,6 +291,17 @@ pub enum Outcome {
         /// The XML element's text.
         text: Vec<u8>,
     },
+}
+
+/// The text of a case's `<system-err>`.
+///
+/// # Errors
+/// If the timeline cannot be printed.
+pub fn timeline_text(spec: &SpecReport, dialect: ReportDialect) -> Result<Vec<u8>, RenderError> {
+    let mut printer = Printer::new(Vec::new());
+    let items = timeline::items(spec, TimelineDetail::VeryVerbose);
+    timeline::print(&mut printer, 0, spec, &items, TimelineDetail::VeryVerbose, dialect)?;
+    Ok(printer.into_inner())
 }
 
 /// The name and outcome of a case, as [`write()`] writes them.

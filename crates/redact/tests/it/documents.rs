@@ -69,6 +69,13 @@ fn yaml_with_colours_or_many_comments_is_still_read_as_yaml() {
 }
 
 #[test]
+fn the_header_of_a_yaml_block_stays_and_its_comment_is_redacted() {
+    let content = "a: >- # hunter22\n\n  correct horse\n  battery9\nb: | # hunter22\nc: >";
+    let yaml = cleaned(&["hunter22", "correct horse battery9"], "a.yaml", content);
+    assert_eq!(yaml, "a: >- # [redacted]\n\n  [redacted]\nb: | # [redacted]\nc: >");
+}
+
+#[test]
 fn yaml_keeps_its_types_in_every_style() {
     let content = "# ä hunter22\nä: 'ö' # ü\npostgres: postgres\nname: postgres\nempty:\nplain: hunter22-and more # stays
 single: 'it''s hunter22' # stays\ndouble: \"a\\thunter22\"\nflow: [hunter22, {a: b hunter22}]

@@ -2,6 +2,10 @@
 //! Everything happens in virtual time, so the results are exact and the same on every machine. `cargo run
 //! --release -p multibeam-packing --features benchmarks` prints the tables.
 
+// Only the benchmark uses it, but a dependency of benchmarks cannot be optional.
+#[cfg(feature = "benchmarks")]
+use criterion as _;
+
 pub mod auto;
 pub mod baseline;
 pub mod conformance;

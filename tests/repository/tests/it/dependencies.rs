@@ -46,6 +46,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "runner",
             "runs",
             "support",
+            "trust",
         ],
     ),
     ("multibeam-rt", &[]),
@@ -217,6 +218,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "images",
             "kubernetes",
             "model",
+            "probe",
             "reader",
             "run-format",
             "runner",
@@ -299,6 +301,9 @@ const NOT_IN_CORES: &[&str] = &[
 const EXCEPTIONS: &[(&str, &str, &str)] = &[
     ("multibeam-ledger", "rand", "raft randomises its election timeouts, and nothing else"),
     ("multibeam-ledger", "getrandom", "below rand"),
+    ("multibeam-compare", "getrandom", "below zip, whose archives it only reads"),
+    ("multibeam-grid", "getrandom", "below zip, whose archives it only reads"),
+    ("multibeam-html-report", "getrandom", "below zip, whose archives it only reads"),
 ];
 
 #[test]

@@ -218,7 +218,7 @@ impl<'a> JsonWriter<'a> {
                 written = index + character.len_utf8();
             }
             self.write_raw(&text.as_bytes()[written..])?;
-            part.invalid().iter().try_for_each(|_| self.write_raw(br"\ufffd"))?;
+            part.invalid().iter().try_for_each(|_| self.write_raw("\u{fffd}".as_bytes()))?;
         }
         self.write_raw(b"\"")
     }
