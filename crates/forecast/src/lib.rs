@@ -28,9 +28,4 @@ pub use scenario::{ClusterScenario, ProcessOverheads, Scenario, TargetScenario};
 pub use schedule::{GroupExecution, ProcessLifetime, SimulatedRun};
 pub use simulation::{ActualDurations, record_scheduler_inputs, simulate};
 
-/// The earlier names of the scenario types.
-pub use scenario::{
-    ClusterScenario as ClusterScene, Scenario as Scene, TargetScenario as TargetScene,
-};
-
 pub use {remaining::remaining_times, scenario::Environment, throughput::Throughput};

@@ -22,6 +22,9 @@ use crate::unpack::{UnpackBudget, limit_exceeded};
 /// The file that lists the images of an OCI layout.
 pub(crate) const INDEX_FILE: &str = "index.json";
 
+/// The file that lists the images of `docker save`.
+pub(crate) const DOCKER_MANIFEST_FILE: &str = "manifest.json";
+
 /// The annotation in which some tools write an image's full reference.
 pub(crate) const FULL_NAME_ANNOTATION: &str = "io.containerd.image.name";
 /// The standard annotation for an image's name. It often holds only a tag.
@@ -93,7 +96,7 @@ impl ImageLayout {
         // Recent versions of `docker save` write both files. The OCI index has more information.
         if let Ok(index) = layout.files.open(INDEX_FILE) {
             layout.read_index(&index)?;
-        } else if let Ok(list) = layout.files.open("manifest.json") {
+        } else if let Ok(list) = layout.files.open(DOCKER_MANIFEST_FILE) {
             layout.read_docker(&list)?;
         } else {
             let why = "expected an OCI layout, an archive of `docker save`, or the binary e2e.test";

@@ -14,6 +14,7 @@ mod state;
 
 pub use definition::{Config, DefinitionError, PluginDefinition};
 pub use deployment::{PluginDeployment, create_namespace};
-pub use objects::PluginRunSettings;
-pub use objects::default_pod_spec;
+pub use objects::{
+    CONFIG_DIR, PluginRunSettings, RELEASE_VARIABLE, SERVICE_ACCOUNT_NAME, default_pod_spec,
+};
 pub use pod::{PluginPod, PluginPodError, PluginPodEvent, PluginResultFiles};

@@ -6,7 +6,6 @@
 //! All traffic goes through the API server. The pods need no other inbound or outbound connection.
 
 mod abandoned;
-mod account;
 mod binary;
 pub(crate) mod exec;
 pub mod forward;
@@ -21,7 +20,6 @@ pub(crate) mod pull_secret;
 pub mod state;
 
 pub use abandoned::CurrentPod;
-pub use account::{AccountError, write_kubeconfig};
 pub use binary::{WorkerBinary, WorkerBinaryError};
 pub use install::POD_INPUTS_DIR;
 pub use lifecycle::{PodError, RunPods};

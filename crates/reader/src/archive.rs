@@ -67,11 +67,12 @@ pub fn visit_archive_files(
             );
             return Err(InputError::Limit { path: path(), what: description });
         }
+        let entry_name = entry.name().map_err(|error| corrupt_error(error.into()))?;
         let refuse = |fault| {
-            let entry = shorten(entry.name(), 120).into_owned();
+            let entry = shorten(&entry_name, 120).into_owned();
             Err(InputError::Entry { path: path(), entry, fault })
         };
-        let Some(name) = safe_entry_path(&entry.name().replace('\\', "/")) else {
+        let Some(name) = safe_entry_path(&entry_name.replace('\\', "/")) else {
             return refuse(EntryFault::Path);
         };
         if entry.is_symlink() && !may_skip_link(&name) {

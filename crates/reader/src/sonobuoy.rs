@@ -14,7 +14,7 @@ pub fn sonobuoy_results(bytes: &[u8]) -> Result<SonobuoyItem, FileError> {
         budget: serde_saphyr::budget! { max_nodes: MAX_MANUAL_YAML_NODES, max_events: 2 * MAX_MANUAL_YAML_NODES },
         with_snippet: false,
     };
-    // Multibeam writes this file as JSON, which is much faster to parse.
+    // Plugins often write this file as JSON, which is much faster to parse.
     serde_json::from_slice(bytes)
         .or_else(|_| serde_saphyr::from_slice_with_options(bytes, options))
         .map_err(|error| FileError::Yaml(error.to_string()))

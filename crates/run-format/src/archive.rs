@@ -25,7 +25,7 @@ impl<W: Write> Archive<W> {
         Self { out: tar::Builder::new(zipped), mtime: time }
     }
 
-    /// Adds a small file as JSON, which is also valid YAML.
+    /// Adds a small file as JSON.
     ///
     /// # Errors
     /// When the output cannot be written.
@@ -34,10 +34,11 @@ impl<W: Write> Archive<W> {
         path: &str,
         content: &impl serde::Serialize,
     ) -> Result<(), ExportError> {
-        let mut bytes = serde_json::to_vec_pretty(content)?;
-        bytes.push(b'\n');
-        let length = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
-        self.add(path, length, bytes.as_slice())
+        self.add_text(path, &(serde_json::to_string_pretty(content)? + "\n"))
+    }
+
+    pub(crate) fn add_text(&mut self, path: &str, text: &str) -> Result<(), ExportError> {
+        self.add(path, text.len() as u64, text.as_bytes())
     }
 
     /// Adds a file as it is.

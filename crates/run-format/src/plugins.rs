@@ -138,6 +138,12 @@ impl ResultFormat {
 }
 
 impl PluginJson {
+    /// A name for its pod on `node` that starts as Sonobuoy's does.
+    pub fn sonobuoy_pod_name(&self, node: &str) -> String {
+        let kind = if self.driver == Driver::Job { "job" } else { "daemon-set" };
+        format!("sonobuoy-{}-{kind}-{node}", self.name)
+    }
+
     /// Whether Sonobuoy would parse a file with this name as a result file.
     pub fn is_result_file(&self, name: &str) -> bool {
         match self.result_format {

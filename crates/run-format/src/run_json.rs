@@ -419,7 +419,11 @@ impl TargetJson {
         let specs = attempts.flat_map(|lost| lost.specs.iter().map(move |spec| (spec, lost)));
         specs.filter_map(move |(spec, lost)| {
             // Steps may have the same text.
-            let reports = lost.reported.iter().filter(|reported| reported.spec == *spec).count();
+            let reports = lost
+                .reported
+                .iter()
+                .filter(|reported| reported.spec == *spec && reported.cause.is_none())
+                .count();
             let lacks_report = reports < lost.specs.iter().filter(|other| *other == spec).count();
             (with_cause.contains(spec) && lacks_report).then_some((spec.as_str(), lost))
         })

@@ -1,7 +1,7 @@
 //! `multibeam sonobuoy` and `multibeam hydrophone`: drop-in replacements for those tools, so that existing scripts keep
 //! working.
 //!
-//! [`translate`] turns a command line into a [`Request`], without side effects. [`perform()`] executes the request,
+//! [`translate`] turns a command line into a [`Request`]. `perform` executes the request,
 //! mostly by printing and running the equivalent `multibeam` command (a [`NativeCommand`]). This crate itself
 //! implements only what those commands lack: tracking one current run per cluster, and Sonobuoy's output formats.
 
@@ -13,9 +13,9 @@ mod perform;
 mod request;
 pub mod translate;
 
-pub use command_line::run_command_line;
+pub use command_line::{Failure, run_command_line};
 pub use native::NativeCommand;
-pub use perform::{failed_specs, perform};
+
 pub use request::{
     Action, CurrentRunScope, ImagesTask, Request, ResultsMode, ResultsQuery, Tool, WaitOptions,
 };

@@ -4,7 +4,10 @@ mod archive;
 mod child_process;
 mod current_run;
 mod delete;
+mod health;
+mod host;
 mod images;
+mod logs;
 mod prepare;
 mod results;
 mod runs;
@@ -12,7 +15,7 @@ mod status;
 
 use std::io::Write;
 
-use child_process::{echo_and_run, print_escaped, print_verbatim};
+use child_process::{print_escaped, print_verbatim};
 use current_run::CurrentRunLink;
 use multibeam_run_format::export::sonobuoy::SONOBUOY_VERSION;
 use multibeam_runner::run_file::clusters::{
@@ -21,11 +24,11 @@ use multibeam_runner::run_file::clusters::{
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
 
-use crate::request::{Action, Request, Tool};
-
-pub use archive::failed_specs;
+use crate::command_line::Failure;
+use crate::request::{Action, CurrentRunScope, Request, Tool};
 
 pub(crate) use current_run::forget_ended_run;
+pub(crate) use host::ThisHost;
 
 /// Executes a request, and returns whether it succeeded. `version` is Multibeam's version. Child commands write to the
 /// standard streams. Dropping the future terminates them, but not a test run that has already started.
@@ -33,17 +36,17 @@ pub(crate) use current_run::forget_ended_run;
 ///
 /// # Errors
 /// When the request cannot be executed. A child command that has printed its own error gives `Ok(false)` instead.
-pub async fn perform(
+pub(crate) async fn perform(
     request: Request,
     version: &str,
     out: &mut dyn Write,
     notices: &Notices,
-) -> Result<bool, Error> {
+) -> Result<bool, Failure> {
     let Request { action, place: scope, notes } = request;
     notes.iter().for_each(|note| notices.note(note));
     // The real tools take the default cluster, but this is usually a variable that is not set.
     if scope.kubeconfig.as_deref() == Some("") {
-        return Err(Error::input("expected a path for --kubeconfig, got an empty one"));
+        return Err(Error::input("expected a path for --kubeconfig, got an empty one").into());
     }
     // These commands start `multibeam`, which reads the kubeconfig again.
     if matches!(action, Action::Run { .. } | Action::Delete { all: true, .. }) {
@@ -53,39 +56,26 @@ pub async fn perform(
         }
     }
     let current_run = || CurrentRunLink::for_cluster(&scope, notices);
-    match action {
+    Ok(match action {
         Action::Print(text) => print_verbatim(out, &text),
         Action::Version { short } => {
-            // Report the Sonobuoy version whose archive layout is emulated (`SONOBUOY_VERSION`), because scripts check for the
-            // version that they need.
-            let mut text = match (scope.tool, short) {
-                (Tool::Sonobuoy, true) => format!("{SONOBUOY_VERSION}+multibeam\n"),
-                (Tool::Sonobuoy, false) => {
-                    format!(
-                        "Sonobuoy Version: {SONOBUOY_VERSION}+multibeam\nMultibeam Version: {version}\n"
-                    )
-                }
-                (Tool::Hydrophone, _) => format!("hydrophone\nmultibeam {version}\n"),
-            };
-            if !short
-                && scope.kubeconfig.is_some()
-                && let Ok(version) = images::cluster_version(&scope).await
-            {
-                text += &format!("API Version:  {version}\n");
-            }
-            print_escaped(out, &text)
+            notices.info(format_args!("this is Multibeam {version}"));
+            print_escaped(out, &version_text(&scope, short, version).await)
         }
-        Action::Call(command) => echo_and_run(&command, notices).await,
         Action::Run { native: command, wait } => {
             runs::start(&scope, command, wait, out, notices).await
         }
-        Action::Wait(wait) => runs::wait(&current_run().await?, &wait, notices).await,
+        Action::Wait(wait) => runs::wait(&current_run().await?, &wait, out, notices).await,
         Action::Status { json, show_all } => {
             status::show(&current_run().await?, json, show_all, out).await
         }
-        Action::Logs { follow } => runs::logs(&current_run().await?, follow, out).await,
+        Action::Logs { follow, plugin } => {
+            logs::show(&current_run().await?, follow, plugin.as_deref(), out).await
+        }
         Action::Retrieve { directory, filename, extract } => {
-            runs::retrieve(&current_run().await?, &directory, filename, extract, out).await
+            let current = current_run().await?;
+            let retrieved = runs::retrieve(&current, &directory, filename, extract, out).await;
+            return retrieved.map_err(|error| Failure { error: Some(error), lacks_results: true });
         }
         Action::Results(query) => results::show(&query, out),
         Action::Delete { all, dry_run: true, .. } => delete::preview(&scope, all, notices).await,
@@ -95,5 +85,27 @@ pub async fn perform(
         Action::Images { task, release, dry_run } => {
             images::run_task(task, release, dry_run, &scope, out, notices).await
         }
+    }?)
+}
+
+/// For Sonobuoy, this names the version whose behaviour is emulated, because scripts check for the one that they need.
+async fn version_text(scope: &CurrentRunScope, short: bool, version: &str) -> String {
+    match scope.tool {
+        Tool::Hydrophone => return format!("hydrophone\nmultibeam {version}\n"),
+        Tool::Sonobuoy if short => return format!("{SONOBUOY_VERSION}\n"),
+        Tool::Sonobuoy => {}
     }
+    let cluster = match scope.kubeconfig {
+        Some(_) => images::cluster_version(scope).await.ok(),
+        None => None,
+    };
+    let cluster = cluster.map_or_else(
+        || "API Version check skipped due to missing `--kubeconfig` or other error".to_owned(),
+        |version| format!("API Version:  {version}"),
+    );
+    format!(
+        "Sonobuoy Version: {SONOBUOY_VERSION}\nMinimumKubeVersion: 1.25.0\nMaximumKubeVersion: 1.99.99\n\
+         GitSHA: multibeam-{version}\nGoVersion: none\nPlatform: {}\n{cluster}\n",
+        images::platform()
+    )
 }

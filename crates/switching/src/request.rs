@@ -47,16 +47,15 @@ pub enum Action {
     Print(String),
     /// Print Multibeam's version and, with a kubeconfig, the cluster's.
     Version { short: bool },
-    /// Run a `multibeam` command that does not start a test run.
-    Call(NativeCommand),
+
     /// Start a run in the background, and make it the current one.
     Run { native: NativeCommand, wait: Option<WaitOptions> },
     /// Wait for the end of the current run.
     Wait(WaitOptions),
     /// Show the progress of the current run.
     Status { json: bool, show_all: bool },
-    /// Print the log of the current run.
-    Logs { follow: bool },
+    /// Print the log of the current run, or of one of its plugins.
+    Logs { follow: bool, plugin: Option<String> },
     /// Copy the archive of the current run into a directory, or unpack it there.
     Retrieve { directory: PathBuf, filename: Option<String>, extract: bool },
     /// Show what is in an archive.
@@ -81,8 +80,13 @@ pub struct WaitOptions {
 /// A subcommand of `sonobuoy images`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ImagesTask {
-    /// List the images. The suite comes from this registry, or else from the default one.
-    List(Option<String>),
+    /// List the images.
+    List {
+        /// Where the suite comes from, if not from the default registry.
+        registry: Option<String>,
+        /// Whether the conformance image is listed too.
+        has_suite: bool,
+    },
     /// Copy the images into the cache.
     Pull,
     /// Copy the images to the registries that an environment variable configures. Holds the variable's name

@@ -12,9 +12,7 @@ use super::merge::ShardArgs;
 use super::mode::ModeArg;
 use super::plugins::PluginArgs;
 use super::pods::PodArgs;
-use super::selection::{
-    CLUSTER_FLAG_COUNT, ReportDirArgs, SELECTION_FLAGS, SelectionArgs, parse_time_limit,
-};
+use super::selection::{ReportDirArgs, SelectionArgs, parse_time_limit};
 use super::snapshot::JournalArgs;
 use super::web::LOOPBACK_ANY_PORT;
 
@@ -23,8 +21,8 @@ const FLAKES_HEADING: &str = "Flakes and known failures";
 /// `multibeam plan`
 #[derive(Args, Debug)]
 pub struct PlanArgs {
-    /// The run file. Without one, the flags below describe the suite and its clusters.
-    #[arg(short, long, value_name = "FILE", conflicts_with_all = SELECTION_FLAGS)]
+    /// The run file. Other flags override its keys.
+    #[arg(short, long, value_name = "FILE", conflicts_with_all = ["kubeconfig", "context", "save"])]
     pub file: Option<PathBuf>,
     /// Print JSON.
     #[arg(long)]
@@ -48,7 +46,7 @@ pub struct PlanArgs {
     /// Also use the durations in this file, and balance shards with them. Default: $MULTIBEAM_DURATIONS.
     #[arg(long, value_name = "FILE")]
     pub durations: Option<PathBuf>,
-    /// The suite, specs, and clusters, if there is no run file.
+    /// The suite, specs, and clusters.
     #[command(flatten)]
     pub selection: SelectionArgs,
     /// Save about eleven minutes of idle waiting in Kubernetes' serial specs, with placeholder pods and one overlap. The run
@@ -60,8 +58,8 @@ pub struct PlanArgs {
 /// `multibeam list`
 #[derive(Args, Debug)]
 pub struct ListArgs {
-    /// The run file. Without one, the flags below describe the suite and its clusters.
-    #[arg(short, long, value_name = "FILE", conflicts_with_all = SELECTION_FLAGS)]
+    /// The run file. Other flags override its keys.
+    #[arg(short, long, value_name = "FILE", conflicts_with_all = ["kubeconfig", "context", "save"])]
     pub file: Option<PathBuf>,
     /// List only this target.
     #[arg(long, value_name = "NAME")]
@@ -78,7 +76,7 @@ pub struct ListArgs {
     /// Ginkgo's random seed (0 to 2147483647).
     #[arg(long, value_parser = value_parser!(i64).range(0..=2_147_483_647))]
     pub seed: Option<i64>,
-    /// The suite, specs, and clusters, if there is no run file.
+    /// The suite, specs, and clusters.
     #[command(flatten)]
     pub selection: SelectionArgs,
     /// The shard to list.
@@ -107,8 +105,8 @@ pub struct ListArgs {
     arg = super::help::compact_help_flag()
 )]
 pub struct RunArgs {
-    /// The run file. Without one, the other flags describe the suite and its clusters.
-    #[arg(short, long, value_name = "FILE", conflicts_with_all = &SELECTION_FLAGS[CLUSTER_FLAG_COUNT..])]
+    /// The run file. Other flags override its keys.
+    #[arg(short, long, value_name = "FILE", conflicts_with = "save")]
     pub file: Option<PathBuf>,
 
     /// Run the specs that this mode selects. The run file must not select specs itself.
@@ -164,7 +162,7 @@ pub struct RunArgs {
     #[arg(long)]
     pub no_probe: bool,
 
-    /// The suite, specs, and clusters, if there is no run file.
+    /// The suite, specs, and clusters.
     #[command(flatten)]
     pub selection: SelectionArgs,
 

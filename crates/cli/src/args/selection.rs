@@ -1,4 +1,4 @@
-//! Flags that describe a run without a run file.
+//! Flags that describe a run, or override its run file.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -11,33 +11,9 @@ use multibeam_runs::report_dir::ReportDir;
 
 use super::clusters::ClusterArgs;
 
-/// The number of entries at the start of [`SELECTION_FLAGS`] that name clusters. `run --target` accepts these flags
-/// together with a run file.
-pub(super) const CLUSTER_FLAG_COUNT: usize = 2;
-
-/// The clap ids of the flags that describe a run in place of a run file, and therefore conflict with `--file`.
-pub(super) const SELECTION_FLAGS: [&str; 16] = [
-    "kubeconfig",
-    "context",
-    "suite",
-    "registry",
-    "focus",
-    "skip",
-    "processes",
-    "save",
-    "label_filter",
-    "label",
-    "name",
-    "flake_attempts",
-    "timeout",
-    "fail_fast",
-    "env",
-    "args",
-];
-
-/// Flags that select the suite, specs, and clusters when there is no run file.
+/// Flags that select the suite, specs, and clusters.
 #[derive(Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Without a run file")]
+#[command(next_help_heading = "Suite, specs, and clusters")]
 pub struct SelectionArgs {
     /// The clusters.
     #[command(flatten)]
@@ -174,9 +150,12 @@ impl From<&SelectionArgs> for Selection {
 }
 
 impl SelectionArgs {
-    /// Builds the run from `file` if there is one, and otherwise from these flags.
+    /// Builds the run from these flags, on top of `file` if there is one.
     pub(crate) fn build_run(&self, file: Option<&PathBuf>) -> Run {
-        file.map_or_else(|| Run::from_selection(self.into()), Run::from_file)
+        match file {
+            Some(file) => Run::from_file_with(file, self.into()),
+            None => Run::from_selection(self.into()),
+        }
     }
 
     /// Whether no flag says what to run or where.

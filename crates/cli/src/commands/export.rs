@@ -27,7 +27,7 @@ pub(super) fn run(args: &ExportArgs) -> Result<Exit, CliError> {
         }
         let path = match args.format {
             ExportFormat::Sonobuoy => {
-                sonobuoy_archive(&results, summary, Some(record), true, &output_dir)?
+                sonobuoy_archive(&results, summary, Some(record), true, "sonobuoy", &output_dir)?
             }
             ExportFormat::Testgrid => {
                 write_testgrid_build(&results, target, &output_dir, &stderr_notices())?

@@ -71,11 +71,10 @@ fn build_run(args: &RunArgs) -> Result<Run, CliError> {
             file.clone(),
             (&args.selection).into(),
         ),
-        (None, Some(file)) => Run::from_file(file),
-        _ if selects_nothing && args.resume.is_none() => {
+        (None, None) if selects_nothing && args.resume.is_none() => {
             return Err(with_run_file_hint(nothing_to_run_error().into(), "run", true));
         }
-        _ => Run::from_selection((&args.selection).into()),
+        (None, file) => args.selection.build_run(file.as_ref()),
     };
     let pods = &args.pods;
     let in_cluster = InCluster { namespace: pods.namespace.clone(), image: pods.pod_image.clone() };

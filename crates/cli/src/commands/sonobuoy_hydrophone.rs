@@ -2,26 +2,29 @@
 
 use multibeam_files::output::Stdout;
 use multibeam_rt::drain::Signals;
-use multibeam_switching::{Tool, run_command_line};
+use multibeam_switching::{Failure, Tool, run_command_line};
 
 use crate::args::RawArgs;
 use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
 
-/// Runs a Sonobuoy or Hydrophone command line. As in both tools, every error gives exit status 1.
+/// Runs a Sonobuoy or Hydrophone command line. The exit statuses are those of these tools.
 pub(super) async fn run(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
-    let has_succeeded = run_tool(tool, args).await.map_err(CliError::print_now).unwrap_or(false);
-    Ok(if has_succeeded { Exit::SUCCESS } else { Exit::FAILED })
+    Ok(run_tool(tool, args).await.map_err(CliError::print_now).unwrap_or(Exit::FAILED))
 }
 
-async fn run_tool(tool: Tool, args: RawArgs) -> Result<bool, CliError> {
+async fn run_tool(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
     let args: Result<Vec<String>, _> = args.args.into_iter().map(|arg| arg.into_string()).collect();
     let args = args.map_err(|arg| CliError::input(format!("expected UTF-8, got {arg:?}")))?;
     let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
     let mut out = Stdout;
     let notices = stderr_notices();
     tokio::select! {
-        result = run_command_line(tool, &args, env!("MULTIBEAM_VERSION"), &mut out, &notices) => Ok(result?),
+        result = run_command_line(tool, &args, env!("MULTIBEAM_VERSION"), &mut out, &notices) => {
+            let Err(Failure { error, lacks_results }) = result else { return Ok(Exit::SUCCESS) };
+            let _printed = error.map(|error| CliError::from(error).print_now());
+            Ok(if lacks_results { Exit::INCOMPLETE } else { Exit::FAILED })
+        }
         _ = signals.recv() => {
             let cleanup_command = if tool == Tool::Sonobuoy { "sonobuoy delete" } else { "hydrophone --cleanup" };
             Err(CliError::environment("interrupted")

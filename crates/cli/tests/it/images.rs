@@ -1,5 +1,6 @@
 //! Tests `multibeam images`.
 
+use multibeam_apiserver::{Proxy, ProxyProtocol};
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
@@ -263,4 +264,54 @@ fn slow_every_command_tells_a_registry_without_tls_from_one_that_blocks() {
             run(multibeam(home.path()).args(args).env("MULTIBEAM_PLAIN_HTTP", &host));
         assert!(status == 4 && stderr.contains("blocks this address"), "{args:?}: {stderr}");
     }
+}
+
+#[test]
+fn an_archive_can_be_loaded_by_dockers_classic_store() {
+    let home = tempfile::tempdir().unwrap();
+    layout(&home.path().join("layout"), PAUSE);
+    let (code, _, stderr) =
+        run(&mut images(home.path(), &["mirror", "./a.tar", "--from", "layout"]));
+    assert_eq!(code, 0, "{stderr}");
+    let member = |name: &str| {
+        Command::new("tar")
+            .args(["xOf", "a.tar", name])
+            .current_dir(home.path())
+            .output()
+            .unwrap()
+            .stdout
+    };
+    let manifest: Value = serde_json::from_slice(&member("manifest.json")).unwrap();
+    assert_eq!((&manifest[0]["RepoTags"], &manifest[0]["Layers"]), (&json!([PAUSE]), &json!([])));
+    assert_eq!(member(manifest[0]["Config"].as_str().unwrap()), b"{}");
+}
+
+#[test]
+fn a_registry_gets_its_proxy_by_the_rule_of_go() {
+    let home = tempfile::tempdir().unwrap();
+    let Some(registry) = ImageRegistry::start(home.path()) else { return };
+    layout(&home.path().join("layout"), PAUSE);
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let port: u16 = registry.address().rsplit(':').next().unwrap().parse().unwrap();
+    let proxy =
+        runtime.block_on(Proxy::start(ProxyProtocol::Socks5, ([127, 0, 0, 1], port).into()));
+    // Only the proxy can resolve this name.
+    let push = |url: &str| {
+        let mut push =
+            images(home.path(), &["mirror", "registry.invalid:5000", "--from", "layout"]);
+        push.env("MULTIBEAM_PLAIN_HTTP", "registry.invalid:5000")
+            .env("ALL_PROXY", "socks4://localhost:0");
+        run(push.env("HTTP_PROXY", url).env("HTTPS_PROXY", url).env_remove("no_proxy"))
+    };
+    let (code, _, stderr) = push(&format!("socks5://me:sesame@{}", proxy.address));
+    assert_eq!(
+        (code, proxy.requests()[0].as_str()),
+        (0, "me:sesame registry.invalid:5000"),
+        "{stderr}"
+    );
+    let (code, _, stderr) = push("ftp://me:sesame@localhost:0");
+    assert!(
+        code != 0 && stderr.contains("it speaks ftp") && !stderr.contains("sesame"),
+        "{stderr}"
+    );
 }

@@ -1,5 +1,6 @@
 //! Writes images to an OCI layout directory, and packs it into an archive.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, BufWriter, Read, Write as _};
 use std::path::{Path, PathBuf};
@@ -12,10 +13,11 @@ use serde_json::{Value, json};
 use crate::error::ImageError;
 use crate::files::{FileSlice, FileTree, read_small_file};
 use crate::layout::{
-    FULL_NAME_ANNOTATION, INDEX_FILE, ImageLayout, REF_NAME_ANNOTATION, blob_path,
+    DOCKER_MANIFEST_FILE, FULL_NAME_ANNOTATION, INDEX_FILE, ImageLayout, REF_NAME_ANNOTATION,
+    blob_path,
 };
 use crate::limits::{MAX_ARCHIVE_BYTES, MAX_JSON_BYTES};
-use crate::manifest::{Digest, Manifest, OCI_INDEX};
+use crate::manifest::{Digest, Manifest, ManifestContent, OCI_INDEX};
 use crate::scratch::LockedTempDir;
 
 /// A directory with an OCI layout. Every file is written atomically.
@@ -149,13 +151,50 @@ impl LayoutWriter {
         self.write(INDEX_FILE, &mut index.to_string().as_bytes())
     }
 
+    /// The `manifest.json` of `docker save`, which Docker's classic image store needs. It has no platforms, so there is
+    /// none if an image is for several.
+    fn docker_manifest(&self) -> Result<Option<Value>, ImageError> {
+        let layout = ImageLayout::open(&self.path, self.scratch.path())?;
+        let mut entries = Vec::new();
+        for image in layout.images() {
+            let mut manifest = layout.manifest(&image.digest)?;
+            if let ManifestContent::Index(platforms) = &manifest.content {
+                let present =
+                    Vec::from_iter(platforms.iter().filter(|entry| layout.has_blob(&entry.digest)));
+                let [only] = present[..] else { return Ok(None) };
+                manifest = layout.manifest(&only.digest)?;
+            }
+            let ManifestContent::Image { config, layers } = manifest.content else {
+                return Ok(None);
+            };
+            let tags = image
+                .full_names()
+                .into_iter()
+                .map(|name| name.split('@').next().unwrap_or_default().to_owned());
+            let has_tag =
+                |name: &String| name.rsplit('/').next().is_some_and(|last| last.contains(':'));
+            entries.push(json!({
+                "Config": blob_path(&config.digest),
+                "RepoTags": BTreeSet::from_iter(tags.filter(has_tag)),
+                "Layers": Vec::from_iter(layers.iter().map(|layer| blob_path(&layer.digest))),
+            }));
+        }
+        Ok(Some(entries.into()))
+    }
+
     /// Packs the layout into an archive, atomically replacing any older one.
     pub(super) fn pack(&self, archive: &Path) -> Result<(), ImageError> {
         let temp_path = self.scratch.path().join("new.tar");
+        let mut names = vec!["oci-layout".to_owned(), INDEX_FILE.to_owned()];
+        if self.path.join(INDEX_FILE).exists()
+            && let Some(manifest) = self.docker_manifest()?
+        {
+            self.write(DOCKER_MANIFEST_FILE, &mut manifest.to_string().as_bytes())?;
+            names.push(DOCKER_MANIFEST_FILE.to_owned());
+        }
         let pack = |file: &mut File| -> io::Result<()> {
             let mut builder = tar::Builder::new(BufWriter::new(file));
             builder.mode(tar::HeaderMode::Deterministic);
-            let mut names = vec!["oci-layout".to_owned(), INDEX_FILE.to_owned()];
             let mut blobs = Vec::new();
             for blob in fs::read_dir(self.path.join("blobs/sha256"))? {
                 blobs.push(format!("blobs/sha256/{}", blob?.file_name().to_string_lossy()));

@@ -1,5 +1,6 @@
 //! The HTTP client for a registry and the hosts that it redirects to.
 
+use multibeam_trust::proxy::{check_proxy, reqwest_proxy};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,7 +11,7 @@ use reqwest::{Client, Method, RequestBuilder, Response, Url};
 
 use super::access::RegistryAccess;
 use super::failure::{FailureKind, RegistryFailure};
-use super::host::{host_of, is_loopback};
+use super::host::host_of;
 use super::tls;
 use crate::error::ImageError;
 
@@ -25,30 +26,24 @@ pub(super) type RequestCustomizer<'a> =
 
 pub(super) struct RegistryHttpClient {
     registry: String,
-    /// A client that ignores `HTTP_PROXY`. It is used for loopback hosts, which a proxy cannot reach.
-    direct: Client,
-    proxied: Client,
+    client: Client,
 }
 
 impl RegistryHttpClient {
     pub(super) fn new(access: &RegistryAccess, registry: &str) -> Result<Self, ImageError> {
         let tls = tls::client_config(access, registry)?;
-        let builder = || {
-            Client::builder()
-                .tls_backend_preconfigured(tls.clone())
-                .redirect(Policy::none())
-                .connect_timeout(CONNECT_TIMEOUT)
-                .user_agent(concat!("multibeam/", env!("CARGO_PKG_VERSION")))
-        };
-        let failed = |error: reqwest::Error| ImageError::Unreachable {
-            registry: registry.to_owned(),
-            why: root_cause(&error),
-        };
-        Ok(Self {
-            registry: registry.to_owned(),
-            direct: builder().no_proxy().build().map_err(failed)?,
-            proxied: builder().build().map_err(failed)?,
-        })
+        let client = Client::builder()
+            .tls_backend_preconfigured(tls)
+            .proxy(reqwest_proxy())
+            .redirect(Policy::none())
+            .connect_timeout(CONNECT_TIMEOUT)
+            .user_agent(concat!("multibeam/", env!("CARGO_PKG_VERSION")))
+            .build()
+            .map_err(|error| ImageError::Unreachable {
+                registry: registry.to_owned(),
+                why: root_cause(&error),
+            })?;
+        Ok(Self { registry: registry.to_owned(), client })
     }
 
     /// Sends a request, and follows redirects. `authorization` is sent only to the origin of `base`.
@@ -61,8 +56,13 @@ impl RegistryHttpClient {
         customize: RequestCustomizer<'_>,
     ) -> Result<Response, RegistryFailure> {
         for _ in 0..=MAX_REDIRECTS {
-            let client = if is_loopback(&host_of(&url)) { &self.direct } else { &self.proxied };
-            let mut request = customize(client.request(method.clone(), url.clone()));
+            check_proxy(&url).map_err(|error| {
+                RegistryFailure::new(
+                    FailureKind::Other,
+                    format!("the proxy cannot be used: {error}"),
+                )
+            })?;
+            let mut request = customize(self.client.request(method.clone(), url.clone()));
             if let Some(value) = authorization.filter(|_| url.origin() == base.origin()) {
                 request = request.header(AUTHORIZATION, value);
             }

@@ -175,7 +175,8 @@ impl Connection {
         self.execute(&operation, request.body(json.into_bytes().into()), RetryBudget::None).await
     }
 
-    async fn execute(
+    /// Sends a request. Returns `Ok` for any status.
+    pub(crate) async fn execute(
         &self,
         operation: &str,
         request: http::Result<Request<Body>>,

@@ -1,5 +1,6 @@
 //! Finds a cluster's entry in the user's kubeconfig files and copies it for the suite processes.
 
+pub(crate) mod account;
 pub mod for_pod;
 mod lenient;
 pub(crate) mod private;
@@ -21,7 +22,8 @@ use super::error::ClusterError;
 pub struct ClusterAccess {
     /// The name that the user's configuration gives the cluster. It appears in every error message.
     pub cluster: String,
-    /// The path of the kubeconfig. Defaults to the files in `KUBECONFIG`, or else `~/.kube/config`, as in kubectl.
+    /// The path of the kubeconfig. Defaults to the files in `KUBECONFIG`, or else `~/.kube/config`, or else the
+    /// directory with the service account of this pod, as in kubectl.
     pub kubeconfig: Option<PathBuf>,
     /// The context to use. Defaults to the kubeconfig's current context.
     pub context: Option<String>,
@@ -268,7 +270,8 @@ pub fn resolve_context(access: &ClusterAccess) -> Result<ResolvedContext, Cluste
 /// kubeconfig that cannot be read.
 pub fn secrets_of_current_context() -> Vec<String> {
     let access = ClusterAccess { cluster: String::new(), kubeconfig: None, context: None };
-    let files = Vec::from_iter(default_paths().into_iter().filter(|path| path.is_file()));
+    let files =
+        Vec::from_iter(default_paths().into_iter().filter(|path| path.is_file() || path.is_dir()));
     let selected = access
         .merge_files(&files, true)
         .and_then(|(all, files)| access.reduce_to_context(all, files));
@@ -286,7 +289,11 @@ pub fn resolve_server(access: &ClusterAccess) -> Result<Server, ClusterError> {
 /// Reads one kubeconfig, and makes the paths in it absolute. The YAML parser limits nesting and alias expansion, so a
 /// small file cannot exhaust memory.
 fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
-    let text = bounded_file::read_text(path);
+    let text = if account::has_account(path) {
+        account::kubeconfig(path, |name| std::env::var(name).ok())
+    } else {
+        bounded_file::read_text(path)
+    };
     let text = text.map_err(|error| KubeconfigError::ReadConfig(error, path.to_owned()))?;
     let mut kubeconfig =
         Kubeconfig::from_yaml(&text).or_else(|error| lenient::parse(&text).ok_or(error))?;
@@ -317,7 +324,17 @@ fn default_paths() -> Vec<PathBuf> {
     if !listed.is_empty() {
         return listed;
     }
-    std::env::home_dir().map(|home| home.join(".kube").join("config")).into_iter().collect()
+    // kubectl also takes the pod's account if `KUBECONFIG` names a missing file. Here a typing error in a CI job must not
+    // send the suite to the cluster of the CI system.
+    let own = std::env::home_dir().map(|home| home.join(".kube").join("config"));
+    let account = Path::new(account::SERVICE_ACCOUNT_DIR);
+    let is_absent = |path: &PathBuf| {
+        path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    };
+    if own.as_ref().is_none_or(is_absent) && account::has_account(account) {
+        return vec![account.to_owned()];
+    }
+    own.into_iter().collect()
 }
 
 #[cfg(test)]

@@ -107,6 +107,14 @@ impl PluginDefinition {
         })
     }
 
+    /// The definition in the form of its file.
+    pub fn to_document(&self) -> Value {
+        json!({
+            "config-map": self.config_map, "extra-volumes": self.volumes, "podSpec": self.pod,
+            "sonobuoy-config": self.config, "spec": self.container,
+        })
+    }
+
     /// Whether the plugin runs one pod on each node, rather than a single pod.
     pub fn is_daemon_set(&self) -> bool {
         self.config.driver.eq_ignore_ascii_case("daemonset")

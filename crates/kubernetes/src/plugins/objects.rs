@@ -11,13 +11,13 @@ use crate::pods::RunNamespace;
 use crate::pods::pull_secret::PullSecret;
 
 /// The service account name that Sonobuoy plugins expect.
-pub(super) const SERVICE_ACCOUNT_NAME: &str = "sonobuoy-serviceaccount";
+pub const SERVICE_ACCOUNT_NAME: &str = "sonobuoy-serviceaccount";
 
 /// The mount path of the files from the plugin definition's `config-map` section.
-const CONFIG_DIR: &str = "/tmp/sonobuoy/config";
+pub const CONFIG_DIR: &str = "/tmp/sonobuoy/config";
 
 /// The environment variable with the Kubernetes release. It is also expanded in image names.
-const RELEASE_VARIABLE: &str = "SONOBUOY_K8S_VERSION";
+pub const RELEASE_VARIABLE: &str = "SONOBUOY_K8S_VERSION";
 
 /// The port for progress updates.
 const PROGRESS_PORT: u16 = 8099;
@@ -158,6 +158,9 @@ impl PluginManifests {
             sidecar::container_and_volume(sidecar_image, port, &spec, &container);
         volumes.extend([json!({"name": "results", "emptyDir": {}}), work_volume]);
         let config_volume = format!("sonobuoy-{}-vol", config.plugin_name);
+        // A definition that Sonobuoy has generated already has this volume.
+        let is_other = |item: &Value| config_map.is_empty() || item["name"] != config_volume;
+        volumes.retain(is_other);
         if !config_map.is_empty() {
             volumes.push(
                 json!({"name": config_volume, "configMap": {"name": self.config_map_name()}}),
@@ -168,6 +171,7 @@ impl PluginManifests {
         containers.push(container);
         for container in containers.iter_mut() {
             let mounts = array_mut(container, "volumeMounts");
+            mounts.retain(is_other);
             match mounts.iter_mut().find(|mount| mount["name"] == "results") {
                 Some(mount) => mount["mountPath"] = json!(RESULTS_DIR),
                 None => mounts.push(json!({"name": "results", "mountPath": RESULTS_DIR})),

@@ -7,7 +7,8 @@
 mod cases;
 mod item;
 
-use std::io::{Read, Write};
+use multibeam_ginkgo::report::duration::format_nanos;
+use std::io::{self, Read, Write};
 
 use multibeam_ginkgo::render::ReportDialect;
 use multibeam_model::outcome::Verdict;
@@ -35,6 +36,32 @@ pub const RESULTS_FILE: &str = "sonobuoy_results.yaml";
 /// The name of the plugin that stands for the suite.
 pub const E2E_PLUGIN: &str = "e2e";
 
+/// A name for the suite's pod that starts as Sonobuoy's does.
+pub const E2E_POD: &str = "sonobuoy-e2e-job-global";
+
+/// What Sonobuoy logs when its results can be retrieved. Scripts wait for it.
+pub const END_OF_RUN_MESSAGE: &str = "no-exit was specified, sonobuoy is now blocking";
+
+/// Block YAML as Sonobuoy writes it. Long lines are not folded, so that a search finds whole names.
+///
+/// # Errors
+/// When the value has no such form.
+pub fn to_yaml(value: &impl serde::Serialize) -> io::Result<String> {
+    let options = serde_saphyr::ser_options! { folded_wrap_chars: 1 << 30 };
+    serde_saphyr::to_string_with_options(value, options).map_err(io::Error::other)
+}
+
+/// What follows the suite's own output in the conformance image, where `ginkgo` starts it.
+pub fn ginkgo_closing_lines(metadata: &ExportMetadata) -> String {
+    let seconds = metadata.ended.unwrap_or(metadata.started).saturating_sub(metadata.started);
+    let time = format_nanos(seconds.max(0).saturating_mul(1_000_000_000));
+    if metadata.verdict == Some(Verdict::Passed) {
+        format!("PASS\n\nGinkgo ran 1 suite in {time}\nTest Suite Passed\n")
+    } else {
+        format!("FAIL\n\nGinkgo ran 1 suite in {time}\n\nTest Suite Failed\n")
+    }
+}
+
 /// A target's files.
 pub struct Files<'a> {
     /// `report.json`.
@@ -54,7 +81,7 @@ pub fn write(
     files: Files<'_>,
     out: impl Write,
 ) -> Result<(), ExportError> {
-    let mut tarball = Tarball::begin(metadata, &[E2E_PLUGIN], false, out)?;
+    let mut tarball = Tarball::begin(metadata, &[E2E_PLUGIN], "sonobuoy", false, out)?;
     tarball.add_suite(files)?;
     tarball.archive.end()
 }
@@ -75,6 +102,7 @@ impl<'a, W: Write> Tarball<'a, W> {
     pub fn begin(
         metadata: &'a ExportMetadata,
         plugins: &[&str],
+        namespace: &str,
         has_health: bool,
         out: W,
     ) -> Result<Self, ExportError> {
@@ -82,8 +110,12 @@ impl<'a, W: Write> Tarball<'a, W> {
         if !has_health {
             archive.add_json(CLUSTER_HEALTH_PATH, &empty_cluster_health())?;
         }
-        archive.add_json("meta/config.json", &config(metadata, plugins))?;
+        archive.add_json("meta/config.json", &config(metadata, plugins, namespace))?;
         archive.add_json(INFO_PATH, &json!({"plugins": plugins}))?;
+        archive.add_json("meta/query-time.json", &json!([]))?;
+        let message = format!("Multibeam run {}", metadata.run);
+        archive
+            .add_text("meta/run.log", &format!("{}\n", json!({"level": "info", "msg": message})))?;
         Ok(Self { metadata, archive })
     }
 
@@ -93,17 +125,20 @@ impl<'a, W: Write> Tarball<'a, W> {
     /// When a file cannot be read, is not a report, or changes in the meantime, or the output cannot be written.
     pub fn add_suite(&mut self, files: Files<'_>) -> Result<(), ExportError> {
         let metadata = self.metadata;
-        let mut items =
-            vec![cases::junit_file_item(files.report, ReportDialect::new(metadata.ginkgo))?];
+        let (file, has_stopped_itself) =
+            cases::junit_file_item(files.report, ReportDialect::new(metadata.ginkgo))?;
+        let mut items = vec![file];
         // Specs that did not run count as skipped. Add a failed item where needed, so that a failed or incomplete run
         // cannot appear to have passed.
         match metadata.verdict {
             Some(Verdict::Passed) => {}
             Some(Verdict::Failed) if items[0].has_failed() => {}
+            Some(Verdict::Incomplete)
+                if items[0].has_failed() && has_stopped_itself && !metadata.cancelled => {}
             Some(Verdict::Failed) => {
                 items.push(SonobuoyItem::new("a process of the suite has failed", "failed"))
             }
-            _ => items.push(SonobuoyItem::new("the run is incomplete", "failed")),
+            _ => items.push(SonobuoyItem::missing_result("the run is incomplete", "failed")),
         }
         self.add_plugin_definition(
             E2E_PLUGIN,
@@ -111,9 +146,22 @@ impl<'a, W: Write> Tarball<'a, W> {
             "junit",
             json!({"name": E2E_PLUGIN, "args": metadata.arguments, "resources": {}}),
         )?;
-        self.archive.add_file("plugins/e2e/results/global/e2e.log", files.log)?;
+        self.add_suite_log("plugins/e2e/results/global/e2e.log", files.log)?;
         self.archive.add_file("plugins/e2e/results/global/junit_01.xml", files.junit)?;
         self.add_plugin_results(E2E_PLUGIN, items)
+    }
+
+    /// Adds the suite's log as the conformance image would write it.
+    ///
+    /// # Errors
+    /// When it cannot be read, or the output cannot be written.
+    pub fn add_suite_log(&mut self, path: &str, log: ArchiveInput<'_>) -> Result<(), ExportError> {
+        let end = ginkgo_closing_lines(self.metadata);
+        let content = &mut log.content.chain(end.as_bytes());
+        self.archive.add_file(
+            path,
+            ArchiveInput { name: log.name, bytes: log.bytes + end.len() as u64, content },
+        )
     }
 
     /// Adds a plugin's `definition.json`. `spec` is the plugin's Kubernetes container spec.
@@ -152,7 +200,7 @@ impl<'a, W: Write> Tarball<'a, W> {
         items: Vec<SonobuoyItem>,
     ) -> Result<(), ExportError> {
         let summary = SonobuoyItem::with_children(plugin, items).with("type", "summary");
-        self.archive.add_json(&format!("plugins/{plugin}/{RESULTS_FILE}"), &summary)
+        self.archive.add_text(&format!("plugins/{plugin}/{RESULTS_FILE}"), &to_yaml(&summary)?)
     }
 }
 
@@ -164,12 +212,12 @@ fn empty_cluster_health() -> Value {
     })
 }
 
-fn config(metadata: &ExportMetadata, plugins: &[&str]) -> Value {
+fn config(metadata: &ExportMetadata, plugins: &[&str], namespace: &str) -> Value {
     json!({
         "Description": format!("Multibeam run {}, target {}", metadata.run, metadata.target),
         "UUID": uuid(metadata),
         "Version": SONOBUOY_VERSION,
-        "Namespace": "",
+        "Namespace": namespace,
         "Plugins": Vec::from_iter(plugins.iter().map(|name| json!({"name": name}))),
     })
 }

@@ -58,6 +58,8 @@ fn members_are_sorted_and_reproducible() {
             "meta/clusterhealth.json",
             "meta/config.json",
             "meta/info.json",
+            "meta/query-time.json",
+            "meta/run.log",
             "plugins/e2e/definition.json",
             "plugins/e2e/results/global/e2e.log",
             "plugins/e2e/results/global/junit_01.xml",
@@ -72,7 +74,10 @@ fn members_are_sorted_and_reproducible() {
         assert_eq!(header.mode().unwrap(), 0o644);
         assert_eq!(header.username().unwrap(), Some(""));
     }
-    assert_eq!(members[4].content, log);
+    assert_eq!(
+        members[6].content,
+        [&log[..], b"FAIL\n\nGinkgo ran 1 suite in 1h0m0s\n\nTest Suite Failed\n"].concat()
+    );
     // The gzip header has no timestamp.
     assert_eq!(first[4..8], [0; 4]);
 }
@@ -80,14 +85,14 @@ fn members_are_sorted_and_reproducible() {
 #[test]
 fn the_results_match_sonobuoys_processing_of_the_junit_file() {
     let members = members(&archive(b"log", 3).unwrap());
-    let results: Value = serde_json::from_slice(&members[6].content).unwrap();
+    let results: Value = serde_saphyr::from_slice(&members[8].content).unwrap();
     assert_eq!((&results["name"], &results["status"]), (&"e2e".into(), &"failed".into()));
     assert_eq!(results["meta"]["type"], "summary");
     let file = &results["items"][0];
     assert_eq!(file["meta"]["file"], "results/global/junit_01.xml");
     let suite = &file["items"][0];
     assert_eq!(suite["name"], "Kubernetes e2e suite");
-    let xml = String::from_utf8(members[5].content.clone()).unwrap();
+    let xml = String::from_utf8(members[7].content.clone()).unwrap();
     let document = roxmltree::Document::parse(&xml).unwrap();
     let cases = document.descendants().filter(|node| node.has_tag_name("testcase"));
     // The rules of Sonobuoy's JunitProcessFile, on the file that is in the archive.
@@ -121,6 +126,10 @@ fn a_file_that_changes_size_during_the_export_is_an_error() {
     for declared_size in [9, 11] {
         let error = archive(b"0123456789", declared_size).unwrap_err();
         assert!(matches!(error, ExportError::Length { file: "e2e.log", .. }), "{error}");
-        assert!(error.to_string().contains(&format!("{declared_size} bytes, found 10")), "{error}");
+        // Both sizes include Ginkgo's closing lines.
+        assert!(
+            error.to_string().contains(&format!("{} bytes, found 64", declared_size + 54)),
+            "{error}"
+        );
     }
 }

@@ -9,4 +9,4 @@ mod target;
 mod unpack;
 
 pub use options::{PluginOptions, PluginVariable};
-pub use plan::check;
+pub use plan::{check, definition_files};

@@ -74,6 +74,7 @@ pub async fn estimate_auto_concurrency(
 #[derive(Default)]
 struct CapacityEstimate {
     available: Option<Capacity>,
+    are_pods_unknown: bool,
     host: Option<HostId>,
     /// The initial concurrency limit, summed over the clusters that share the host.
     limit: u32,
@@ -86,7 +87,8 @@ async fn inspect_cluster(cluster: &ClusterSpec) -> Option<CapacityEstimate> {
     let (requested, nodes) = tokio::time::timeout(CAPACITY_TIMEOUT, read).await.ok()?;
     let nodes = nodes.ok()?;
     Some(CapacityEstimate {
-        available: requested.unwrap_or_default().free_capacity_on(&nodes),
+        available: nodes.free_capacity(requested.as_ref().ok()),
+        are_pods_unknown: requested.is_err(),
         host: nodes.shared_host(),
         limit: 0,
     })
@@ -101,9 +103,13 @@ fn initial_limit_message(
     let measured = estimate.available;
     let free = measured.or(fallback_capacity);
     let basis = free.map_or(
-        "no usable node is known".to_owned(),
+        "the free capacity is not known".to_owned(),
         |Capacity { millicores, memory, pods, .. }| {
-            let qualifier = if measured.is_some() { "available" } else { "assumed" };
+            let qualifier = match measured {
+                Some(_) if estimate.are_pods_unknown => "assumed, because its pods cannot be read",
+                Some(_) => "available",
+                None => "assumed",
+            };
             let cpus = f64::from(millicores) / 1000.0;
             format!("{cpus:.1} CPUs, {}, and {pods} pods {qualifier}", format_byte_size(memory))
         },

@@ -41,7 +41,7 @@ pub struct InCluster {
 /// Where a run's suites, specs, and clusters come from.
 #[derive(Debug)]
 pub(super) enum RunSource {
-    /// A run file or, without one, the suite, specs, and clusters that flags select.
+    /// The suite, specs, and clusters that flags select, on top of the run file if there is one.
     FileOrFlags(Option<PathBuf>, Box<Selection>),
     Spec(Box<RunSpec>),
     /// An internal run that retries specs of a run that has ended. Unlike `Spec`, it is never sharded.
@@ -63,7 +63,14 @@ pub(super) enum RunSource {
 impl Run {
     /// The run that a run file describes. `-` is standard input.
     pub fn from_file(path: impl Into<PathBuf>) -> Self {
-        Self::new(RunSource::FileOrFlags(Some(path.into()), Box::default()))
+        Self::from_file_with(path, Selection::default())
+    }
+
+    /// Like [`Self::from_file`], with `overrides` on top of the file. Labels, variables, arguments, and skips are added,
+    /// and other values replace those of the file. Clusters are replaced only by [`Self::only_target`].
+    pub fn from_file_with(path: impl Into<PathBuf>, overrides: Selection) -> Self {
+        let overrides = Selection { clusters: ClusterSelection::default(), ..overrides };
+        Self::new(RunSource::FileOrFlags(Some(path.into()), Box::new(overrides)))
     }
 
     /// A run of a suite on some clusters, with defaults for everything else.

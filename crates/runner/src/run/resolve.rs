@@ -37,7 +37,7 @@ use crate::setup::run_file::clusters::{
     require_lasting_kubeconfig,
 };
 use crate::setup::run_file::disk::PathChecks;
-use crate::setup::run_file::load::{LoadedRunFile, load_run_file, load_single_target};
+use crate::setup::run_file::load::{LoadedRunFile, load_run_file};
 use crate::setup::run_file::single_target::SingleTarget;
 use crate::setup::suites::selection::{RunFilePurpose, Selection};
 use crate::setup::suites::{releases, repo_list, selection};
@@ -269,15 +269,23 @@ impl Run {
         path_checks: PathChecks,
     ) -> Result<LoadedRunFile, Error> {
         let Self { options, notices, .. } = self;
-        let mut run_file = match path.zip(self.only_target.clone()) {
-            Some((path, target)) => {
-                let single_target =
-                    SingleTarget { target, clusters: self.cluster_overrides.clone() };
-                load_single_target(path, &single_target, options.mode, path_checks, notices)?
+        let mut run_file = match path {
+            Some(path) => {
+                let single_target = self.only_target.clone().map(|target| SingleTarget {
+                    target,
+                    clusters: self.cluster_overrides.clone(),
+                });
+                selection_flags.load_on_top_of(
+                    path,
+                    single_target.as_ref(),
+                    options.mode,
+                    purpose,
+                    path_checks,
+                    notices,
+                )?
             }
             None => {
-                selection::load_or_generate(
-                    path,
+                selection::generate(
                     selection_flags,
                     options,
                     purpose,
@@ -381,12 +389,13 @@ fn cannot_change_error(flags: &str) -> Error {
 /// Warns about settings that have no effect when the run executes on a coordinator service.
 fn warn_of_service_limitations(run: &Run, spec: &RunSpec, file: Option<&LoadedRunFile>) {
     let flags = match &run.source {
-        RunSource::FileOrFlags(None, flags) | RunSource::FailuresOf { flags, .. } => Some(flags),
+        RunSource::FileOrFlags(_, flags) | RunSource::FailuresOf { flags, .. } => Some(flags),
         _ => None,
     };
     // Flags without `--suite` select the suite of each cluster's release. The service's workers do the same, so that
     // case needs no warning.
-    let chooses_suite = flags.is_none_or(|flags| flags.suite.is_some());
+    let chooses_suite = matches!(run.source, RunSource::FileOrFlags(Some(_), _))
+        || flags.is_none_or(|flags| flags.suite.is_some());
     let limitations = [
         (spec.pods.is_some(), ServiceLimitation::Pods),
         (
@@ -446,7 +455,7 @@ async fn load_rerun(
     if file.is_none() {
         if !flags.specifies_cluster_or_suite()? {
             return Err(Error::input(format!("expected a cluster, a run file, or a suite for the failed specs of {id}"))
-                .hint("results that were not created here give only the names of specs: name a cluster with --kubeconfig, a run file with -f, or a test binary with --suite"));
+                .hint("results from outside the current results directory give only the names of specs: name a cluster with --kubeconfig, a run file with -f, or a test binary with --suite"));
         }
         notices.note(format_args!(
             "only the names of specs are taken from {id}, not the suite's arguments or variables"
@@ -487,7 +496,11 @@ async fn load_run_file_and_suites(
         // in it.
         let unchecked_file = match (&run_file, path) {
             (Err(_), Some(path)) => {
-                load_run_file(path, options.mode, PathChecks::NOTHING, &Notices::default()).ok()
+                let (mode, nothing, quiet) =
+                    (options.mode, PathChecks::NOTHING, &Notices::default());
+                let with_flags =
+                    selection.load_on_top_of(path, None, mode, purpose, nothing, quiet);
+                with_flags.or_else(|_| load_run_file(path, mode, nothing, quiet)).ok()
             }
             _ => None,
         };

@@ -46,10 +46,7 @@ pub(super) fn plugin_result_items(directory: &Path, plugin: &PluginJson) -> Vec<
 
 fn failure_item(reason: &str) -> SonobuoyItem {
     let status = if reason.starts_with("timeout") { "timeout" } else { "failed" };
-    SonobuoyItem {
-        details: [("error".to_owned(), reason.into())].into(),
-        ..SonobuoyItem::new(reason, status)
-    }
+    SonobuoyItem::missing_result(reason, status)
 }
 
 fn file_item(directory: &Path, plugin: &PluginJson, file: &Path) -> SonobuoyItem {

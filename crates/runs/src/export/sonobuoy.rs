@@ -1,7 +1,7 @@
 //! Exports a target as a Sonobuoy archive, with its suite results, plugin results, and cluster snapshots.
 
 use std::fs::{self, File};
-use std::io::{BufReader, Write};
+use std::io::{self, BufReader, Write};
 use std::path::{Path, PathBuf};
 
 use multibeam_files::{OutputDir, WalkError, walk};
@@ -10,7 +10,7 @@ use multibeam_reader::exported::{ExportRecord, FILE_NAME, SONOBUOY_DIR};
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_run_format::export::ExportMetadata;
 use multibeam_run_format::export::sonobuoy::{
-    CLUSTER_HEALTH_PATH, E2E_PLUGIN, Files, SonobuoyItem, Tarball,
+    CLUSTER_HEALTH_PATH, E2E_PLUGIN, E2E_POD, Files, SonobuoyItem, Tarball,
 };
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, REPORT_JSON};
 use multibeam_run_format::plugins::{LOGS, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson};
@@ -27,7 +27,7 @@ const JOURNAL_PLUGIN: &str = "systemd-logs";
 
 /// Writes a target's results as a Sonobuoy archive in `output_dir`, and returns the archive's path.
 /// With `journals_as_plugin`, node journals appear as the results of a `systemd-logs` plugin that passed. Otherwise
-/// they stay among the snapshot files.
+/// they stay among the snapshot files. The logs of plugins are filed under `namespace`.
 ///
 /// # Errors
 /// When its files cannot be read, or the archive cannot be written.
@@ -36,6 +36,7 @@ pub fn sonobuoy_archive(
     target: &TargetJson,
     record: Option<&ExportRecord>,
     journals_as_plugin: bool,
+    namespace: &str,
     output_dir: &Path,
 ) -> Result<PathBuf, Error> {
     results.verify_checksums(|_| true)?;
@@ -65,6 +66,7 @@ pub fn sonobuoy_archive(
     all_plugin_names.extend(user_plugin_names.iter().map(String::as_str));
     all_plugin_names.extend((!journals.is_empty()).then_some(JOURNAL_PLUGIN));
 
+    let pod_logs = format!("podlogs/{}", namespace.replace(['/', '.'], "-"));
     let file_name = format!("{}.tar.gz", target.dir);
     let path = output_dir.join(&file_name);
     let is_among_results = std::path::absolute(output_dir)
@@ -77,13 +79,18 @@ pub fn sonobuoy_archive(
     write_creating_dirs(staged.as_ref().unwrap_or(&path), |out| {
         let has_health =
             first_snapshot.is_some_and(|directory| directory.join(CLUSTER_HEALTH_PATH).is_file());
-        let mut tarball = Tarball::begin(metadata, &all_plugin_names, has_health, out)?;
+        let mut tarball = Tarball::begin(metadata, &all_plugin_names, namespace, has_health, out)?;
         if let Some(((report, _), (mut log, log_bytes), (mut junit, junit_bytes))) = suite_files {
             tarball.add_suite(Files {
                 report: &mut BufReader::new(report),
                 log: ArchiveInput { name: E2E_LOG, bytes: log_bytes, content: &mut log },
                 junit: ArchiveInput { name: JUNIT, bytes: junit_bytes, content: &mut junit },
             })?;
+            let (mut log, bytes) =
+                open(E2E_LOG).map_err(|error| io::Error::other(error.to_string()))?;
+            let path = format!("{pod_logs}/{E2E_POD}/logs/{E2E_PLUGIN}.txt");
+            tarball
+                .add_suite_log(&path, ArchiveInput { name: E2E_LOG, bytes, content: &mut log })?;
         }
         if is_empty {
             tarball.add_plugin_definition(
@@ -94,14 +101,14 @@ pub fn sonobuoy_archive(
             )?;
             tarball.add_plugin_results(
                 E2E_PLUGIN,
-                vec![SonobuoyItem::new("the run is incomplete", "failed")],
+                vec![SonobuoyItem::missing_result("the run is incomplete", "failed")],
             )?;
         }
         if let Some(record) = record {
             tarball.archive.add_json(&format!("{SONOBUOY_DIR}/{FILE_NAME}"), record)?;
         }
         for (name, plugin) in user_plugin_names.iter().zip(&plugins) {
-            add_plugin(&mut tarball, &directory, name, plugin)?;
+            add_plugin(&mut tarball, &directory, name, plugin, &pod_logs)?;
         }
         add_journals(&mut tarball, &journals)?;
         for (index, (cluster, directory)) in snapshots.iter().enumerate() {
@@ -125,6 +132,7 @@ fn add_plugin(
     target_dir: &Path,
     name: &str,
     plugin: &PluginJson,
+    pod_logs: &str,
 ) -> Result<(), ExportError> {
     let (directory, prefix) =
         (target_dir.join(PLUGINS).join(&plugin.name), format!("plugins/{name}"));
@@ -136,6 +144,8 @@ fn add_plugin(
         json!({"name": "plugin", "image": plugin.image}),
     )?;
     for pod in &plugin.pods {
+        let logs = format!("{pod_logs}/{}/logs/", plugin.sonobuoy_pod_name(&pod.node));
+        add_tree(tarball, &directory.join(LOGS).join(&pod.node), &logs, &|_| true)?;
         if let Some(error) = &pod.error {
             tarball
                 .archive

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
+use multibeam_trust::proxy::{check_proxy, reqwest_proxy};
 use reqwest::header::{HeaderName, LOCATION};
 use reqwest::redirect::Policy;
 use reqwest::{Client, ClientBuilder, RequestBuilder, Response};
@@ -23,7 +24,7 @@ pub(super) fn http_client_builder() -> ClientBuilder {
         }
     });
     let agent = concat!("multibeam/", env!("CARGO_PKG_VERSION"));
-    Client::builder().redirect(redirects).referer(false).user_agent(agent)
+    Client::builder().proxy(reqwest_proxy()).redirect(redirects).referer(false).user_agent(agent)
 }
 
 /// Sends a request and follows redirects to the final response.
@@ -31,7 +32,11 @@ pub(super) fn http_client_builder() -> ClientBuilder {
 /// # Errors
 /// When there is no response.
 pub(super) async fn send_following_redirects(request: RequestBuilder) -> Result<Response, Error> {
-    let sent = request.send().await.map_err(reqwest::Error::without_url);
+    let (client, request) = request.build_split();
+    let request = request.map_err(reqwest::Error::without_url).or_fail(ErrorKind::Environment)?;
+    check_proxy(request.url())
+        .map_err(|error| Error::environment(format!("the proxy cannot be used: {error}")))?;
+    let sent = client.execute(request).await.map_err(reqwest::Error::without_url);
     let response = sent.or_fail(ErrorKind::Environment)?;
     // The client returns a redirect that it cannot parse as if it were the final response.
     let location = header_text(&response, LOCATION);

@@ -11,7 +11,10 @@ use multibeam_run_format::export::sonobuoy::{
 };
 use multibeam_support::error::Error;
 use multibeam_support::files::{for_each_archive_file, write_creating_dirs};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
+
+use super::health::ClusterHealth;
 
 /// The limit on the total size of an archive's summary files.
 const MAX_BYTES: usize = 256 << 20;
@@ -58,13 +61,22 @@ impl ArchiveSummaries {
         content.ok_or_else(|| Error::input(format!("the archive has no {name}")))
     }
 
-    pub(super) fn json(&self, name: &str) -> Result<Value, Error> {
+    fn json<T: DeserializeOwned>(&self, name: &str) -> Result<T, Error> {
         serde_json::from_slice(self.file(name)?)
             .map_err(|error| Error::input(name).caused_by(error))
     }
 
+    /// Archives of Sonobuoy before v0.56 have no such file.
+    pub(super) fn health(&self) -> Result<ClusterHealth, Error> {
+        if self.0.contains_key(CLUSTER_HEALTH_PATH) {
+            self.json(CLUSTER_HEALTH_PATH)
+        } else {
+            Ok(ClusterHealth::default())
+        }
+    }
+
     pub(super) fn plugins(&self) -> Result<Vec<String>, Error> {
-        let names = serde_json::from_value(self.json(INFO_PATH)?["plugins"].take()).ok();
+        let names = serde_json::from_value(self.json::<Value>(INFO_PATH)?["plugins"].take()).ok();
         names
             .filter(|names: &Vec<String>| !names.is_empty())
             .ok_or_else(|| Error::input("the archive names no plugins"))
@@ -81,10 +93,7 @@ impl ArchiveSummaries {
 }
 
 /// The names of the specs that have failed in an archive.
-///
-/// # Errors
-/// When the archive cannot be read, or has no results of the `e2e` plugin.
-pub fn failed_specs(archive: &Path) -> Result<Vec<String>, Error> {
+pub(super) fn failed_specs(archive: &Path) -> Result<Vec<String>, Error> {
     let results = ArchiveSummaries::read(archive)?.results("e2e")?;
     let failed = results.leaves().into_iter().filter(|test| test.has_failed());
     Ok(failed.filter_map(|test| test.name.strip_prefix("[It] ")).map(str::to_owned).collect())

@@ -29,10 +29,11 @@ impl Drop for TerminateOnDrop {
     }
 }
 
-/// Echoes a command and runs it. Returns whether it succeeded.
+/// Echoes a command and runs it. Returns whether it succeeded. What it prints goes to standard error, because the
+/// real tools do not print it.
 pub(super) async fn echo_and_run(native: &NativeCommand, notices: &Notices) -> Result<bool, Error> {
     echo_command(native, notices);
-    Ok(run_command(native, Stdio::inherit()).await?.is_some())
+    Ok(run_command(native, io::stderr().into()).await?.is_some())
 }
 
 pub(super) fn echo_command(native: &NativeCommand, notices: &Notices) {

@@ -56,6 +56,7 @@ pub(super) struct CurrentRunLink {
     /// The directory for new runs. It is not `./results`, which scripts create for their own use.
     pub(super) results_dir: PathBuf,
     pub(super) tool: Tool,
+    pub(super) namespace: String,
     notices: Notices,
 }
 
@@ -158,6 +159,7 @@ impl CurrentRunLink {
             link: state_dir.join("current").join(name),
             results_dir: results.unwrap_or_else(|| state_dir.join("results")),
             tool: scope.tool,
+            namespace: scope.namespace.clone(),
             notices: notices.clone(),
         })
     }
@@ -179,6 +181,28 @@ impl CurrentRunLink {
         let created = self.link.parent().map_or(Ok(()), fs::create_dir_all);
         let linked = created.and_then(|()| symlink(run.path(), &self.link));
         linked.map_err(|error| write_error(&self.link, error))
+    }
+
+    /// The path of a finished run's archive, and the name that Sonobuoy would give it. The archive is created on first use.
+    pub(super) fn ensure_archive(&self, results: &RunResults) -> Result<(PathBuf, String), Error> {
+        let no_target = || Error::input("the run has no target");
+        let target = results.summary.targets.first().ok_or_else(no_target)?;
+        let metadata = ExportMetadata::of_any(&results.summary, target);
+        let directory = results.directory.join("sonobuoy");
+        let path = directory.join(format!("{}.tar.gz", target.dir));
+        let modified_at = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
+        // Also recreate an archive that is older than `run.json`, as after a resume.
+        if modified_at(&path) <= modified_at(&RunDirectory::at(&results.directory).run_json_path())
+        {
+            let has_journals = !RunDirectory::at(&results.directory)
+                .internal_dir()
+                .join(NO_SYSTEMD_LOGS_MARKER)
+                .exists();
+            sonobuoy_archive(results, target, None, has_journals, &self.namespace, &directory)?;
+        }
+        let started = jiff::Timestamp::from_second(metadata.started).unwrap_or_default();
+        let uuid = multibeam_run_format::export::sonobuoy::uuid(&metadata);
+        Ok((path, format!("{}_sonobuoy_{uuid}.tar.gz", started.strftime("%Y%m%d%H%M"))))
     }
 
     /// Removes the link. The results of the run stay.
@@ -257,27 +281,6 @@ impl CurrentRun {
                 .hint(format!("`{resume}` continues it"))
         })
     }
-}
-
-/// The path of a finished run's archive, and the name that Sonobuoy would give it. The archive is created on first use.
-pub(super) fn ensure_archive(results: &RunResults) -> Result<(PathBuf, String), Error> {
-    let no_target = || Error::input("the run has no target");
-    let target = results.summary.targets.first().ok_or_else(no_target)?;
-    let metadata = ExportMetadata::of_any(&results.summary, target);
-    let directory = results.directory.join("sonobuoy");
-    let path = directory.join(format!("{}.tar.gz", target.dir));
-    let modified_at = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
-    // Also recreate an archive that is older than `run.json`, as after a resume.
-    if modified_at(&path) <= modified_at(&RunDirectory::at(&results.directory).run_json_path()) {
-        let has_journals = !RunDirectory::at(&results.directory)
-            .internal_dir()
-            .join(NO_SYSTEMD_LOGS_MARKER)
-            .exists();
-        sonobuoy_archive(results, target, None, has_journals, &directory)?;
-    }
-    let started = jiff::Timestamp::from_second(metadata.started).unwrap_or_default();
-    let uuid = multibeam_run_format::export::sonobuoy::uuid(&metadata);
-    Ok((path, format!("{}_sonobuoy_{uuid}.tar.gz", started.strftime("%Y%m%d%H%M"))))
 }
 
 /// The file name of a scope's link. Links outlive upgrades, so it must not change.

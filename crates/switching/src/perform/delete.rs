@@ -76,8 +76,13 @@ pub(super) async fn delete(
     // Scripts look for the word "deleted". Sonobuoy prints it on standard output with `--wait`, and in its log
     // otherwise.
     let has_output = scope.tool == Tool::Sonobuoy && wait.is_some_and(|wait| !wait.is_silent);
-    if has_output && (all || run.is_some()) {
-        return print_escaped(out, "The run and its namespaces have been deleted\n");
+    if has_output {
+        let namespace = &scope.namespace;
+        let others = if all { "\nAll E2E namespaces deleted\n" } else { "" };
+        let text = format!(
+            "\nNamespace {namespace:?} has been deleted\n\nDeleted all ClusterRoles and ClusterRoleBindings.\n{others}"
+        );
+        return print_escaped(out, &text);
     }
     notices.info(match run {
         Some(_) => "the run has been deleted",

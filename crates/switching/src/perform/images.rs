@@ -1,10 +1,12 @@
 //! Implements `sonobuoy images`, which lists, pulls, and pushes the suite's images. A cache directory replaces Docker's
 //! local image store.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Write};
+use std::process::Stdio;
 
-use multibeam_images::default_repo_list;
+use multibeam_images::{OFFICIAL_REGISTRY, conformance_image_name, default_repo_list};
 use multibeam_kubernetes::{Cluster, Timeouts};
 use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
 use multibeam_support::cache;
@@ -27,6 +29,14 @@ pub(super) async fn cluster_version(scope: &CurrentRunScope) -> Result<String, E
     identify.await.map(|identity| identity.git_version).map_err(|error| cluster_error(&error))
 }
 
+/// The release of a cluster, such as `v1.36.2`.
+pub(super) async fn cluster_release(scope: &CurrentRunScope) -> Result<String, Error> {
+    let hint = "--kubernetes-version names the release without a cluster";
+    let version = cluster_version(scope).await.map_err(|error| error.hint(hint))?;
+    upstream_release(&version)
+        .ok_or_else(|| Error::input(format!("cannot tell the release of {version}")).hint(hint))
+}
+
 /// Runs a subcommand of `sonobuoy images`, mostly as `multibeam images mirror`, and returns whether it succeeded.
 ///
 /// A push passes its destination in `KUBE_TEST_REPO_LIST` or `KUBE_TEST_REPO`. `PushFlat` generates a repo list that
@@ -41,33 +51,31 @@ pub(super) async fn run_task(
 ) -> Result<bool, Error> {
     let release = match release {
         Some(release) => release,
-        None => {
-            let hint = "--kubernetes-version names the release without a cluster";
-            let version = cluster_version(scope).await.map_err(|error| error.hint(hint))?;
-            let unknown =
-                || Error::input(format!("cannot tell the release of {version}")).hint(hint);
-            upstream_release(&version).ok_or_else(unknown)?
-        }
+        None => cluster_release(scope).await?,
     };
     let cache = cache::directory(notices);
     let pull_dir = cache.join("pulled").join(&release);
     let mut command = NativeCommand::new(&["images", "mirror", "--release", &release]);
     command.words.extend(dry_run.then(|| "--dry-run".to_owned()));
-    let architecture = match std::env::consts::ARCH {
-        "x86_64" => "amd64",
-        "aarch64" => "arm64",
-        "powerpc64" => "ppc64le",
-        same => same,
-    };
     // Like Docker, copy only this host's architecture.
-    command.add_flag("platform", [format!("linux/{architecture}")]);
+    command.add_flag("platform", [platform()]);
     if pull_dir.is_dir() && task != ImagesTask::Pull {
         command.add_flag("from", [pull_dir.to_string_lossy()]);
     }
     match task {
-        ImagesTask::List(registry) => {
+        ImagesTask::List { registry, has_suite } => {
             command = NativeCommand::new(&["images", "list", "--release", &release]);
             command.add_flag("registry", registry);
+            echo_command(&command, notices);
+            let Some(listed) = child_process::run_command(&command, Stdio::piped()).await? else {
+                return Ok(false);
+            };
+            let suite = has_suite.then(|| conformance_image_name(OFFICIAL_REGISTRY, &release));
+            let images = BTreeSet::from_iter(listed.lines().chain(suite.as_deref()));
+            return print_escaped(
+                out,
+                &String::from_iter(images.into_iter().flat_map(|image| [image, "\n"])),
+            );
         }
         ImagesTask::Pull => command.words.push(pull_dir.to_string_lossy().into_owned()),
         ImagesTask::Push(variable, value) => {
@@ -93,9 +101,7 @@ pub(super) async fn run_task(
             echo_command(&command, notices);
             // Scripts expect only the file name on standard output, so capture the child's output and report it as a
             // notice.
-            let Some(output) =
-                child_process::run_command(&command, std::process::Stdio::piped()).await?
-            else {
+            let Some(output) = child_process::run_command(&command, Stdio::piped()).await? else {
                 return Ok(false);
             };
             notices.info(output.trim_end());
@@ -114,4 +120,15 @@ pub(super) async fn run_task(
         }
     }
     echo_and_run(&command, notices).await
+}
+
+/// This host's platform, as Go names it.
+pub(super) fn platform() -> String {
+    let architecture = match std::env::consts::ARCH {
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        "powerpc64" => "ppc64le",
+        same => same,
+    };
+    format!("linux/{architecture}")
 }

@@ -1,42 +1,11 @@
-//! Steps that Sonobuoy and Hydrophone take automatically before a run, but `multibeam run` does not.
+//! Gets the suite as Sonobuoy and Hydrophone do, who need it only on the nodes.
 
-use std::io::Write as _;
-
-use multibeam_images::{ImageError, SuiteSource, download_small_file};
+use multibeam_images::{ImageError, SuiteSource};
 use multibeam_runner::suites::images::{fetch_suite, suite_source};
-use multibeam_support::error::{Error, ErrorKind, OrFail as _};
-use multibeam_support::files::{MAX_TEXT, write_error};
 use multibeam_support::notice::Notices;
-use multibeam_text::ShownUrl;
 use multibeam_text::release::upstream_release;
-use tempfile::NamedTempFile;
 
 use crate::native::{NativeCommand, REGISTRY_ENV};
-
-/// Downloads each `--plugin` URL to a temporary file, and substitutes its path. The files can be dropped once the run
-/// has started.
-pub(super) async fn download_plugins(
-    command: &mut NativeCommand,
-    notices: &Notices,
-) -> Result<Vec<NamedTempFile>, Error> {
-    let mut files = Vec::new();
-    for index in 1..command.words.len() {
-        let url = &command.words[index];
-        if command.words[index - 1] != "--plugin" || !url.contains("://") {
-            continue;
-        }
-        let safe_url = ShownUrl::new(url);
-        let definition = download_small_file(url, MAX_TEXT as u64).await.map_err(|error| {
-            Error::environment(format!("cannot download the plugin {safe_url}")).caused_by(error)
-        })?;
-        let mut file = NamedTempFile::with_suffix(".yaml").or_fail(ErrorKind::Environment)?;
-        file.write_all(&definition).map_err(|error| write_error(file.path(), error))?;
-        notices.info(format_args!("downloaded the plugin {safe_url} to {}", file.path().display()));
-        command.words[index] = file.path().to_string_lossy().into_owned();
-        files.push(file);
-    }
-    Ok(files)
-}
 
 /// Downloads the suite's image to this machine. If that fails, adds `--in-cluster` to run the suite in pods: the
 /// cluster's nodes may have the image cached, or have their own mirror or credentials. `version` is the cluster's

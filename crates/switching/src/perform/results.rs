@@ -3,10 +3,9 @@
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
-use multibeam_run_format::export::sonobuoy::{CLUSTER_HEALTH_PATH, SonobuoyItem};
-use multibeam_support::error::Error;
+use multibeam_run_format::export::sonobuoy::{CLUSTER_HEALTH_PATH, SonobuoyItem, to_yaml};
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_text::{sanitize_line, sanitize_lines};
-use serde_json::Value;
 
 use super::archive::{ArchiveSummaries, visit_archive_file};
 use super::child_process::print_escaped;
@@ -38,12 +37,6 @@ fn show_plugin(
     query: &ResultsQuery,
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
-    let file = if plugin == HEALTH_PLUGIN {
-        summaries.file(CLUSTER_HEALTH_PATH)?
-    } else {
-        summaries.results_file(plugin)?
-    };
-    let file = String::from_utf8_lossy(file);
     let tree = || {
         let (root, name) = (summaries.results(plugin)?, query.node.as_deref());
         let Some(name) = name else { return Ok(root) };
@@ -51,20 +44,27 @@ fn show_plugin(
             .cloned()
             .ok_or_else(|| Error::input(format!("{plugin} has no item {name:?}")))
     };
-    match (query.mode, plugin) {
-        (ResultsMode::Readable, _) => {
-            print_escaped(out, &file.replace("\\n", "\n").replace("\\t", "\t"))
+    let yaml = || {
+        if plugin == HEALTH_PLUGIN {
+            return Ok(to_yaml(&summaries.health()?).or_fail(ErrorKind::Input)? + "\n");
         }
-        (ResultsMode::Dump, _) | (ResultsMode::Detailed, HEALTH_PLUGIN) => {
-            print_escaped(out, &file)
+        // Multibeam 0.8 wrote this file as JSON, in which a search for `status: failed` finds nothing.
+        match summaries.results_file(plugin)? {
+            [b'{', ..] => to_yaml(&summaries.results(plugin)?).or_fail(ErrorKind::Input),
+            file => Ok(String::from_utf8_lossy(file).into_owned()),
         }
-        (ResultsMode::Report, HEALTH_PLUGIN) => print_escaped(
-            out,
-            &sanitize_lines(&health_report(&summaries.json(CLUSTER_HEALTH_PATH)?)),
-        ),
-        (ResultsMode::Report, _) => print_escaped(out, &counts_report(&tree()?)),
-        (ResultsMode::Detailed, _) => print_details(&tree()?, &[], plugin, query, out),
-    }
+    };
+    let text = match (query.mode, plugin) {
+        (ResultsMode::Readable, _) => yaml()?.replace("\\n", "\n").replace("\\t", "\t"),
+        (ResultsMode::Dump, _) => yaml()?,
+        (ResultsMode::Report, HEALTH_PLUGIN) => sanitize_lines(&summaries.health()?.report()),
+        (ResultsMode::Report, _) => counts_report(&tree()?),
+        (ResultsMode::Detailed, HEALTH_PLUGIN) => {
+            String::from_utf8_lossy(summaries.file(CLUSTER_HEALTH_PATH)?).into_owned()
+        }
+        (ResultsMode::Detailed, _) => return print_details(&tree()?, &[], plugin, query, out),
+    };
+    print_escaped(out, &text)
 }
 
 fn find<'a>(item: &'a SonobuoyItem, name: &str) -> Option<&'a SonobuoyItem> {
@@ -119,7 +119,7 @@ fn print_details(
         let mut test = item.clone();
         test.meta.insert("path".to_owned(), parents.join("|"));
         let line = serde_json::to_string(&test).map_err(|error| Error::input(error.to_string()))?;
-        return print_escaped(out, &(line + "\n"));
+        return print_escaped(out, &(escape_as_go(&line) + "\n"));
     };
     if !query.skip_prefix {
         print_escaped(out, &format!("{} ", sanitize_line(&path.join("|"))))?;
@@ -135,38 +135,9 @@ fn print_details(
     print_escaped(out, "")
 }
 
-/// Renders the health of nodes and pods as Sonobuoy does. Sonobuoy's JSON uses the keys `healthy_nodes` and
-/// `total_nodes` for pods too.
-fn health_report(cluster: &Value) -> String {
-    let as_string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let mut text =
-        format!("Run Details:\nAPI Server version: {}\n", as_string(&cluster["api_version"]));
-    for (key, title, kind) in [("node_health", "Node", "nodes"), ("pod_health", "Pods", "pods")] {
-        let number = |name: &str| cluster[key][name].as_u64().unwrap_or(0);
-        let (healthy, total) = (number("healthy_nodes"), number("total_nodes"));
-        let percent_text =
-            healthy.saturating_mul(100).checked_div(total).map(|percent| format!(" ({percent}%)"));
-        if kind == "nodes" || total > 0 {
-            let _ = writeln!(
-                text,
-                "{title} health: {healthy}/{total}{}",
-                percent_text.unwrap_or_default()
-            );
-        }
-        let details = cluster[key]["details"].as_array().into_iter().flatten();
-        let mut lines =
-            Vec::from_iter(details.filter(|item| item["healthy"] != true).map(|item| {
-                let [namespace, name, ready, reason, message] =
-                    ["namespace", "name", "ready", "reason", "message"]
-                        .map(|key| as_string(&item[key]));
-                let name = if kind == "pods" { format!("{namespace}/{name}") } else { name };
-                format!("{name} Ready:{ready}: {reason}: {message}\n")
-            }));
-        lines.sort();
-        if !lines.is_empty() {
-            let end = if kind == "nodes" { "\n" } else { "" };
-            let _ = write!(text, "Details for failed {kind}:\n{}{end}", lines.concat());
-        }
-    }
-    text
+/// Escapes what Go's JSON encoder escapes, because scripts match its lines as text.
+fn escape_as_go(json: &str) -> String {
+    ['<', '>', '&', '\u{2028}', '\u{2029}'].into_iter().fold(json.to_owned(), |json, special| {
+        json.replace(special, &format!("\\u{:04x}", u32::from(special)))
+    })
 }

@@ -1,30 +1,32 @@
-//! Implements Sonobuoy's `run`, `wait`, `logs`, and `retrieve`, and Hydrophone's runs.
+//! Implements Sonobuoy's `run`, `wait`, and `retrieve`, and Hydrophone's runs.
 
-use std::collections::BTreeSet;
 use std::fs;
-use std::io::{self, BufRead as _, BufReader, Write};
+use std::io::{self, Read as _, Write};
 use std::path::Path;
 use std::process::Stdio;
 
 use multibeam_kubernetes::kubeconfig::resolve_context;
+use multibeam_model::outcome::Verdict;
 use multibeam_reader::{Outcome, RunResults, TestRole};
+use multibeam_run_format::export::ExportMetadata;
+use multibeam_run_format::export::sonobuoy::ginkgo_closing_lines;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, RunDirectory};
-use multibeam_run_format::plugins::LOGS;
 use multibeam_runner::dry_runs_dir;
 use multibeam_runs::conclusion::read_conclusion;
-use multibeam_support::error::{Error, ErrorKind, OrFail as _};
-use multibeam_support::files::{read_text, write_creating_dirs, write_error, write_file};
+use multibeam_support::error::Error;
+use multibeam_support::files::{write_creating_dirs, write_error, write_file};
 use multibeam_support::notice::Notices;
-use multibeam_text::{sanitize_line, sanitize_lines};
+use multibeam_text::sanitize_line;
 
 use super::archive::unpack;
 use super::child_process;
 use super::child_process::{echo_command, print_escaped};
 use super::current_run::{
-    CurrentRun, CurrentRunLink, NO_SYSTEMD_LOGS_MARKER, cluster_access, cluster_error, connect,
-    ensure_archive,
+    CurrentRunLink, NO_SYSTEMD_LOGS_MARKER, cluster_access, cluster_error, connect,
 };
-use super::prepare::{download_plugins, fetch_suite_or_use_pods};
+use super::logs::print_suite_log;
+use super::prepare::fetch_suite_or_use_pods;
+use super::status::{ProgressLines, is_cut_off};
 use crate::native::NativeCommand;
 use crate::request::{CurrentRunScope, Tool, WaitOptions};
 
@@ -56,7 +58,7 @@ pub(super) async fn start(
             resolve_context(&cluster_access(scope)).map_err(|error| cluster_error(&error))?;
         command.add_flag("context", [current.context]);
     }
-    let downloads = download_plugins(&mut command, notices).await?;
+
     fetch_suite_or_use_pods(&mut command, &version.suite_release().unwrap_or_default(), notices)
         .await;
     // A dry run uses a separate results directory. Its `--detach` is part of the echoed command; for a real run,
@@ -72,27 +74,28 @@ pub(super) async fn start(
     let Some(run) = child_process::run_command(&command, Stdio::piped()).await? else {
         return Ok(false);
     };
-    drop(downloads);
+
     let directory = RunDirectory::new(&results, run.trim());
     if !command.words.iter().any(|word| word.starts_with("--journal-pod")) {
         write_file(&directory.internal_dir().join(NO_SYSTEMD_LOGS_MARKER), b"")?;
     }
     run_link.link_to(&directory, &cluster)?;
     if is_dry_run {
-        list_specs(&directory, out)?;
+        list_specs(&directory, notices)?;
     }
     match wait_options {
-        Some(options) => wait(run_link, &options, notices).await,
+        Some(options) => wait(run_link, &options, out, notices).await,
         None => Ok(true),
     }
 }
 
-/// Prints the specs that a dry run has selected.
-fn list_specs(run: &RunDirectory, out: &mut dyn Write) -> Result<bool, Error> {
+/// Tells the user which specs a dry run has selected.
+fn list_specs(run: &RunDirectory, notices: &Notices) -> Result<(), Error> {
     let targets = RunResults::in_directory(run.path().to_owned())?.read().targets;
     let specs = targets.iter().flat_map(|target| &target.tests);
     let specs = specs.filter(|test| test.role == TestRole::Test && test.outcome == Outcome::Passed);
-    print_escaped(out, &String::from_iter(specs.map(|spec| sanitize_line(&spec.name) + "\n")))
+    specs.for_each(|spec| notices.info(sanitize_line(&spec.name)));
+    Ok(())
 }
 
 fn in_progress_hint(run_link: &CurrentRunLink) -> &'static str {
@@ -104,101 +107,57 @@ fn in_progress_hint(run_link: &CurrentRunLink) -> &'static str {
     }
 }
 
-/// Waits for the current run to end. For Sonobuoy, returns whether the run is complete. For Hydrophone, which sets
-/// `output_dir`, copies the log and the JUnit file there, and returns whether the tests passed.
+/// Waits for the current run to end. For Sonobuoy, returns whether its results can be retrieved. For Hydrophone, which
+/// sets `output_dir`, copies the log and the JUnit file there, and returns whether the tests passed.
 pub(super) async fn wait(
     run_link: &CurrentRunLink,
     options: &WaitOptions,
+    out: &mut dyn Write,
     notices: &Notices,
 ) -> Result<bool, Error> {
     let run = run_link.require_run()?;
     let ended = async {
         if !options.is_silent && run.is_in_progress() {
-            child_process::run_command(&run.native_command("attach"), Stdio::inherit()).await?;
+            child_process::run_command(&run.native_command("attach"), io::stderr().into()).await?;
         }
         run.wait_until_finished().await;
         run.results()
     };
-    let timeout_error = |_| {
-        Error::environment("timed out waiting, and the run continues")
-            .hint(in_progress_hint(run_link))
+    let mut progress = ProgressLines::default();
+    let shows_progress = !options.is_silent && options.output_dir.is_none();
+    let run_results = tokio::select! {
+        error = progress.print_while_running(&run, out), if shows_progress => return Err(error),
+        ended = tokio::time::timeout(options.limit, ended) => ended.map_err(|_| {
+            Error::environment("timed out waiting, and the run continues").hint(in_progress_hint(run_link))
+        })??,
     };
-    let run_results = tokio::time::timeout(options.limit, ended).await.map_err(timeout_error)??;
     let conclusion = read_conclusion(&run_results)?;
     if !conclusion.is_complete() {
         notices.warn("the run is incomplete");
     }
     let Some(directory) = &options.output_dir else {
-        // As in Sonobuoy, failed tests do not fail the command, because scripts fetch the results next.
-        return Ok(conclusion.is_complete());
+        if shows_progress {
+            progress.print_end(run_link, &run_results, out)?;
+        }
+        // As in Sonobuoy, the command does not fail for what the archive says, because scripts fetch that next.
+        let is_cut_off = is_cut_off(&run_results);
+        let mut targets = run_results.with_plugins().summary.targets.into_iter();
+        return Ok(conclusion.is_complete()
+            || !is_cut_off && targets.any(|target| target.verdict != Some(Verdict::Passed)));
     };
-    fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
     for target in run_results.summary.targets.iter().filter(|target| target.suite.is_some()) {
-        for name in [E2E_LOG, JUNIT] {
-            let (from, to) =
-                (run_results.directory.join(&target.dir).join(name), directory.join(name));
-            fs::copy(from, &to).map_err(|error| write_error(&to, error))?;
+        let closing_lines =
+            ginkgo_closing_lines(&ExportMetadata::of_any(&run_results.summary, target));
+        for (name, end) in [(E2E_LOG, closing_lines.as_bytes()), (JUNIT, b"")] {
+            let mut content = run_results.open_target_file(target, name)?.0.chain(end);
+            write_creating_dirs(&directory.join(name), |file| {
+                Ok(io::copy(&mut content, file).map(drop)?)
+            })?;
         }
     }
+    print_suite_log(&run_results, false, out)?;
     run_link.forget()?;
     Ok(conclusion.has_passed())
-}
-
-/// Prints the current run's log. Dry runs and plugin-only runs have no ledger (the record of spec results), so their
-/// logs come from result files.
-pub(super) async fn logs(
-    run_link: &CurrentRunLink,
-    follow: bool,
-    out: &mut dyn Write,
-) -> Result<bool, Error> {
-    let run = run_link.require_run()?;
-    if !run.directory.ledger().is_dir() {
-        if follow {
-            run.wait_until_finished().await;
-        }
-        return print_dry_run_log(&run, out).and_then(|()| print_plugin_logs(&run, out));
-    }
-    let mut command = run.native_command("logs");
-    command.words.extend(follow.then(|| "--follow".to_owned()));
-    let has_succeeded = child_process::run_command(&command, Stdio::inherit()).await?.is_some();
-    if follow && has_succeeded && !child_process::is_stdout_closed() {
-        // Wait for the result files too, because a script's next command fetches them.
-        run.wait_until_finished().await;
-    }
-    Ok(has_succeeded)
-}
-
-/// Prints the suite's log from the result files of a dry run. Prints nothing for a run that has only plugins.
-fn print_dry_run_log(run: &CurrentRun, out: &mut dyn Write) -> Result<(), Error> {
-    let Some(run_results) = RunResults::try_in_directory(run.directory.path()) else {
-        return Ok(());
-    };
-    for target in run_results.summary.targets.iter().filter(|target| target.suite.is_some()) {
-        for line in BufReader::new(run_results.open_target_file(target, E2E_LOG)?.0).lines() {
-            print_escaped(out, &(sanitize_line(&line.or_fail(ErrorKind::Environment)?) + "\n"))?;
-        }
-    }
-    Ok(())
-}
-
-/// Prints the pod logs of finished plugins.
-fn print_plugin_logs(run: &CurrentRun, out: &mut dyn Write) -> Result<bool, Error> {
-    for (directory, plugin) in run.plugins() {
-        for node in plugin.pods.iter().map(|pod| &pod.node) {
-            let logs =
-                fs::read_dir(directory.join(LOGS).join(node)).into_iter().flatten().flatten();
-            for log in BTreeSet::from_iter(logs.map(|entry| entry.path())) {
-                let container = log.file_stem().unwrap_or_default().display();
-                let text = format!(
-                    "plugin={} node={node} container={container}\n{}",
-                    plugin.name,
-                    read_text(&log)?
-                );
-                print_escaped(out, &format!("{}\n", sanitize_lines(text.trim_end())))?;
-            }
-        }
-    }
-    Ok(true)
 }
 
 /// Copies the current run's archive into `directory` and prints its path, or with `extract` unpacks it there.
@@ -213,7 +172,7 @@ pub(super) async fn retrieve(
     if run.is_in_progress() {
         return Err(Error::input("the results are not ready yet").hint(in_progress_hint(run_link)));
     }
-    let (archive, name) = ensure_archive(&run.results()?)?;
+    let (archive, name) = run_link.ensure_archive(&run.results()?)?;
     fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
     if extract {
         return unpack(&archive, directory).map(|()| true);

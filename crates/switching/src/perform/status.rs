@@ -1,12 +1,13 @@
 //! `sonobuoy status`: shows the current run in Sonobuoy's table or JSON format, which scripts parse.
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Write;
-use std::path::Path;
-
 use multibeam_model::outcome::Verdict;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{self, IsTerminal as _, Write};
+use std::path::Path;
+use std::time::Duration;
+
 use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
 use multibeam_run_format::export::sonobuoy::SonobuoyItem;
@@ -19,12 +20,15 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::archive::ArchiveSummaries;
-use super::child_process::print_escaped;
-use super::current_run::{CurrentRun, CurrentRunLink, ensure_archive};
+use super::child_process::{is_stdout_closed, print_escaped};
+use super::current_run::{CurrentRun, CurrentRunLink};
 
 const RUNNING: &str = "running";
 const COMPLETE: &str = "complete";
 const FAILED: &str = "failed";
+
+/// How often `--wait` looks at the run, as Sonobuoy does.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(20);
 
 #[derive(Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -51,6 +55,7 @@ struct Plugin {
 struct Progress {
     name: &'static str,
     node: &'static str,
+    timestamp: String,
     msg: &'static str,
     total: usize,
     /// The number of finished specs, excluding failed ones.
@@ -66,13 +71,12 @@ pub(super) async fn show(
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
     let run = run_link.require_run()?;
-    let tar_info = json!({"name": "", "created": "0001-01-01T00:00:00Z", "sha256": "", "size": 0});
     let (status, error) = if run.is_in_progress() {
-        (Status { plugins: plugins_in_progress(&run).await, status: RUNNING, tar_info }, None)
+        (Status::without_archive(plugins_in_progress(&run).await, RUNNING), None)
     } else {
         match run.results() {
-            Ok(run_results) => (final_status(&run_results)?, None),
-            Err(error) => (Status { plugins: Vec::new(), status: FAILED, tar_info }, Some(error)),
+            Ok(run_results) => (final_status(run_link, &run_results)?, None),
+            Err(error) => (Status::without_archive(Vec::new(), FAILED), Some(error)),
         }
     };
     if json && !show_all {
@@ -81,6 +85,55 @@ pub(super) async fn show(
         print_escaped(out, &table(&status, show_all))?;
     }
     error.map_or(Ok(status.status != FAILED), Err)
+}
+
+impl Status {
+    fn without_archive(plugins: Vec<Plugin>, status: &'static str) -> Self {
+        let tar_info =
+            json!({"name": "", "created": "0001-01-01T00:00:00Z", "sha256": "", "size": 0});
+        Self { plugins, status, tar_info }
+    }
+}
+
+/// The output of `--wait`: each new line of the status table, after the time of day.
+#[derive(Default)]
+pub(super) struct ProgressLines {
+    seen: BTreeSet<String>,
+}
+
+impl ProgressLines {
+    /// Returns only if the output is closed. On a terminal, Multibeam's live view shows the progress instead.
+    pub(super) async fn print_while_running(
+        &mut self,
+        run: &CurrentRun,
+        out: &mut dyn Write,
+    ) -> Error {
+        while !is_stdout_closed() {
+            if run.is_in_progress() && !io::stdout().is_terminal() {
+                let status = Status::without_archive(plugins_in_progress(run).await, RUNNING);
+                if let Err(error) = self.print(&status, out) {
+                    return error;
+                }
+            }
+            tokio::time::sleep(PROGRESS_INTERVAL).await;
+        }
+        Error::environment("the output was closed; the run continues")
+    }
+
+    pub(super) fn print_end(
+        &mut self,
+        run_link: &CurrentRunLink,
+        results: &RunResults,
+        out: &mut dyn Write,
+    ) -> Result<bool, Error> {
+        self.print(&final_status(run_link, results)?, out)
+    }
+
+    fn print(&mut self, status: &Status, out: &mut dyn Write) -> Result<bool, Error> {
+        let (table, time) = (table(status, true), jiff::Zoned::now().strftime("%H:%M:%S"));
+        let new = table.lines().filter(|line| self.seen.insert(line.replace(' ', "")));
+        print_escaped(out, &String::from_iter(new.map(|line| format!("{time} {line}\n"))))
+    }
 }
 
 async fn plugins_in_progress(run: &CurrentRun) -> Vec<Plugin> {
@@ -131,7 +184,10 @@ impl Progress {
         let failures = summary.failures(0).map(|failure| failure.spec.clone()).collect();
         let completed = counts.finished().saturating_sub(counts.failed.saturating_add(counts.lost));
         let (total, completed) = (counts.selected() as usize, completed as usize);
-        Self { name: "e2e", node: JOB_NODE_NAME, msg: "", total, completed, failures }
+        let msg =
+            if summary.status.targets[0].verdict.is_some() { "Test Suite completed" } else { "" };
+        let timestamp = jiff::Timestamp::now().to_string();
+        Self { name: "e2e", node: JOB_NODE_NAME, timestamp, msg, total, completed, failures }
     }
 
     fn text(&self) -> String {
@@ -141,8 +197,14 @@ impl Progress {
     }
 }
 
-fn final_status(run_results: &RunResults) -> Result<Status, Error> {
-    let (path, name) = ensure_archive(run_results)?;
+/// Whether the run was cancelled or lost its cluster. Sonobuoy's commands fail only then.
+pub(super) fn is_cut_off(results: &RunResults) -> bool {
+    results.summary.cancelled_by.is_some() || results.summary.verdict == Some(Verdict::Environment)
+}
+
+/// As in Sonobuoy, a plugin has failed if it did not deliver its results, and failed tests are such a result.
+fn final_status(run_link: &CurrentRunLink, run_results: &RunResults) -> Result<Status, Error> {
+    let (path, name) = run_link.ensure_archive(run_results)?;
     let summaries = ArchiveSummaries::read(&path)?;
     let summary =
         Summary::from_run_json(&run_results.summary, run_results.state(), &RunStatus::default());
@@ -161,7 +223,11 @@ fn final_status(run_results: &RunResults) -> Result<Status, Error> {
         plugins.extend(nodes.into_iter().map(|(node, item)| Plugin {
             plugin: plugin.clone(),
             node: node.to_owned(),
-            status: COMPLETE,
+            status: if item.leaves().iter().any(|leaf| leaf.is_missing_result()) {
+                FAILED
+            } else {
+                COMPLETE
+            },
             result_status: item.status.clone(),
             result_counts: Some(item.counts()),
             progress:
@@ -172,10 +238,12 @@ fn final_status(run_results: &RunResults) -> Result<Status, Error> {
         digest(&path).map_err(|error| Error::from_error_text(ErrorKind::Environment, &error))?;
     let tar_info =
         json!({"name": name, "created": run_results.summary.ended, "sha256": sha256, "size": size});
-    // As in Sonobuoy, failed tests are a result, and not a failure of the run.
-    let is_complete =
-        matches!(run_results.summary.verdict, Some(Verdict::Passed | Verdict::Failed));
-    Ok(Status { plugins, status: if is_complete { COMPLETE } else { FAILED }, tar_info })
+    plugins.sort_by(|a, b| (&a.plugin, &a.node).cmp(&(&b.plugin, &b.node)));
+    Ok(Status {
+        plugins,
+        status: if is_cut_off(run_results) { FAILED } else { COMPLETE },
+        tar_info,
+    })
 }
 
 fn digest(path: &Path) -> std::io::Result<(String, u64)> {
@@ -212,13 +280,13 @@ fn table(status: &Status, show_all: bool) -> String {
         String::from_iter(row.iter().zip(widths).map(|(cell, width)| format!("{cell:>width$}")))
             + "\n"
     };
-    // Scripts match the start of these sentences, so keep Sonobuoy's wording there.
+    // Scripts match these sentences.
     let footer = match status.status {
-        RUNNING => "Sonobuoy is still running (Multibeam does the work).",
-        COMPLETE => {
-            "Sonobuoy has completed (Multibeam did the work). `sonobuoy retrieve` fetches the results."
+        RUNNING => {
+            "Sonobuoy is still running. Runs can take 60 minutes or more depending on cluster and plugin configuration."
         }
-        _ => "Sonobuoy has failed (Multibeam did the work). The run is incomplete.",
+        COMPLETE => "Sonobuoy has completed. Use `sonobuoy retrieve` to get results.",
+        _ => "Sonobuoy has failed. You can see what happened with `sonobuoy logs`.",
     };
     format!("{}\n{footer}\n", String::from_iter(rows.iter().map(line)))
 }

@@ -16,6 +16,11 @@ pub(super) const SKIP: &str = "E2E_SKIP";
 pub(super) const PARALLEL: &str = "E2E_PARALLEL";
 pub(super) const PROVIDER: &str = "E2E_PROVIDER";
 pub(super) const DRY_RUN: &str = "E2E_DRYRUN";
+pub(super) const EXTRA_ARGS: &str = "E2E_EXTRA_ARGS";
+pub(super) const SEPARATOR: &str = "E2E_EXTRA_ARGS_SEP";
+
+/// The value of [`PARALLEL`] that leaves the choice to Multibeam. The image takes it as false.
+pub(super) const ANY_PARALLELISM: &str = "auto";
 
 /// Variables that only the image's entry point uses.
 const NO_EFFECT_VARIABLES: [&str; 4] =
@@ -28,13 +33,15 @@ const POD_FLAGS: [&str; 3] = ["progress-report-url", "report-dir", "repo-root"];
 const FILTERS: [&str; 5] = ["focus", "skip", "label-filter", "focus-file", "skip-file"];
 
 /// How the conformance image would be run.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct E2eSettings {
     /// The spec selection, unless the variables override it.
     pub(super) mode: Mode,
     pub(super) env: BTreeMap<String, String>,
     /// The Kubernetes release of the suite. Defaults to the cluster's release.
     pub(super) release: Option<String>,
+    /// The registry with the image of that release, if it is not the official one.
+    pub(super) registry: Option<String>,
     /// A custom image that replaces the official one.
     pub(super) image: Option<String>,
     pub(super) ginkgo_args: Vec<String>,
@@ -51,8 +58,18 @@ pub(super) fn parse_conformance_image(image: &str) -> Option<(&str, String)> {
 
 impl E2eSettings {
     pub(super) fn new(mode: Mode) -> Self {
-        let (env, release, image, ginkgo_args, suite_args) = Default::default();
-        Self { mode, env, release, image, ginkgo_args, suite_args }
+        let (env, release, registry, image, ginkgo_args, suite_args) = Default::default();
+        Self { mode, env, release, registry, image, ginkgo_args, suite_args }
+    }
+
+    /// The focus and the skip, each as one expression.
+    pub(super) fn filters(&self) -> [String; 2] {
+        [(FOCUS, self.mode.focus()), (SKIP, self.mode.skip())]
+            .map(|(name, of_mode)| self.env.get(name).cloned().unwrap_or_else(|| of_mode.join("|")))
+    }
+
+    pub(super) fn is_parallel(&self) -> bool {
+        self.env.get(PARALLEL).is_some_and(|value| ["y", "Y", "true"].contains(&value.as_str()))
     }
 
     pub(super) fn set_env(&mut self, name: &str, value: impl Into<String>) {
@@ -67,19 +84,19 @@ impl E2eSettings {
     /// `--ginkgo.*` arguments of the suite, and other variables are passed with `--env`. Settings without effect are
     /// noted in `flags`.
     pub(super) fn into_command(mut self, flags: &mut Flags) -> Result<NativeCommand, Error> {
-        let separator = self.take_env("E2E_EXTRA_ARGS_SEP").unwrap_or_else(|| " ".to_owned());
+        let separator = self.take_env(SEPARATOR).unwrap_or_else(|| " ".to_owned());
         let mut split = |name| {
             let text = self.take_env(name).unwrap_or_default();
             Vec::from_iter(text.split(&separator).filter(|arg| !arg.is_empty()).map(str::to_owned))
         };
-        let (ginkgo_args, suite_args) = (split("E2E_EXTRA_GINKGO_ARGS"), split("E2E_EXTRA_ARGS"));
+        let (ginkgo_args, suite_args) = (split("E2E_EXTRA_GINKGO_ARGS"), split(EXTRA_ARGS));
         let ginkgo_args =
             join_flag_values([std::mem::take(&mut self.ginkgo_args), ginkgo_args].concat());
         let suite_args =
             join_flag_values([std::mem::take(&mut self.suite_args), suite_args].concat());
 
-        let parallel = self.take_env(PARALLEL);
-        let is_parallel = matches!(parallel.as_deref(), Some("y" | "Y" | "true"));
+        let is_parallel = self.is_parallel();
+        let parallel = self.take_env(PARALLEL).filter(|value| value != ANY_PARALLELISM);
         let mut processes = parallel.filter(|_| !is_parallel).map(|other| {
             if other.parse::<u32>().is_ok_and(|number| number > 0) { other } else { "1".to_owned() }
         });
@@ -112,8 +129,11 @@ impl E2eSettings {
             flag_name(arg).strip_prefix("ginkgo.").is_some_and(|name| FILTERS.contains(&name))
         };
         self.add_selection_flags(&mut command, is_parallel, args.iter().any(is_filter), flags);
-        match self.image.as_deref().map(|image| (image, parse_conformance_image(image))) {
-            None => command.add_flag("suite", &self.release),
+        match self.image.take().as_deref().map(|image| (image, parse_conformance_image(image))) {
+            None => {
+                command.env.extend(self.registry.take().map(|registry| (REGISTRY_ENV, registry)));
+                command.add_flag("suite", &self.release);
+            }
             Some((_, Some((registry, release)))) => {
                 // Set `MULTIBEAM_REGISTRY` instead of `--registry`, which would also change where the specs pull their
                 // images from.

@@ -74,6 +74,11 @@ impl Flags {
         self.remaining.iter().any(|(given, _)| given == name)
     }
 
+    /// The last value of a flag, without taking it.
+    pub(super) fn peek(&self, name: &str) -> Option<&str> {
+        self.remaining.iter().rfind(|(given, _)| given == name)?.1.as_deref()
+    }
+
     /// Takes these flags with their values, in their order.
     pub(super) fn take_all(&mut self, names: &[&str]) -> Vec<(String, String)> {
         let taken = self

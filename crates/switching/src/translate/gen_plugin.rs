@@ -1,5 +1,6 @@
 //! Translates `sonobuoy gen plugin`: generates a plugin's YAML definition from flags.
 
+use multibeam_run_format::export::sonobuoy::to_yaml;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -8,6 +9,7 @@ use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use serde_json::{Value, json};
 
 use super::flags::{Flags, invalid_value};
+use super::host::Host;
 
 /// The long name of a one-letter flag of `gen plugin`.
 pub(super) fn long_name(letter: char) -> Option<&'static str> {
@@ -16,11 +18,8 @@ pub(super) fn long_name(letter: char) -> Option<&'static str> {
     matching.or((letter == 'D').then_some("description"))
 }
 
-/// The definition of a plugin in YAML. `read` gives the text of a file for its ConfigMap.
-pub(super) fn definition(
-    flags: &mut Flags,
-    read: impl Fn(&Path) -> Result<String, Error>,
-) -> Result<String, Error> {
+/// The definition of a plugin in YAML.
+pub(super) fn definition(flags: &mut Flags, host: &impl Host) -> Result<String, Error> {
     let (Some(name), Some(image)) = (flags.take_value("name"), flags.take_value("image")) else {
         return Err(Error::input("expected --name and --image for `sonobuoy gen plugin`"));
     };
@@ -36,7 +35,7 @@ pub(super) fn definition(
         command.push("./run.sh".to_owned());
     }
     let mut plugin = json!({
-        "config-map": config_map(flags, read)?,
+        "config-map": take_config_map(flags, host)?,
         "podSpec": pod_spec(flags, driver == "DaemonSet")?,
         "sonobuoy-config": {
             "description": flags.take_value("description"),
@@ -53,10 +52,9 @@ pub(super) fn definition(
             "name": "plugin",
         },
     });
-    drop_empty(&mut plugin["sonobuoy-config"]);
-    drop_empty(&mut plugin["spec"]);
+
     drop_empty(&mut plugin);
-    let text = serde_saphyr::to_string(&plugin).or_fail(ErrorKind::Input)?;
+    let text = to_yaml(&plugin).or_fail(ErrorKind::Input)?;
     PluginDefinition::parse(&text).or_fail(ErrorKind::Input)?;
     Ok(text)
 }
@@ -73,13 +71,13 @@ fn take_env_variables(flags: &mut Flags) -> Vec<Value> {
     env.iter().map(|(name, value)| json!({"name": name, "value": value})).collect()
 }
 
-fn config_map(
+pub(super) fn take_config_map(
     flags: &mut Flags,
-    read: impl Fn(&Path) -> Result<String, Error>,
+    host: &impl Host,
 ) -> Result<BTreeMap<String, String>, Error> {
     let entry = |file: String| {
         let path = Path::new(&file);
-        Ok((path.file_name().unwrap_or_default().to_string_lossy().into_owned(), read(path)?))
+        Ok((path.file_name().unwrap_or_default().to_string_lossy().into_owned(), host.read(path)?))
     };
     flags.take_values("configmap").into_iter().map(entry).collect()
 }
@@ -105,8 +103,12 @@ fn pod_spec(flags: &mut Flags, is_daemon_set: bool) -> Result<Value, Error> {
     Ok(spec)
 }
 
-fn drop_empty(object: &mut Value) {
-    if let Some(fields) = object.as_object_mut() {
-        fields.retain(|_, value| ![Value::Null, json!([]), json!({})].contains(value));
+/// Removes the keys of a definition that say nothing.
+pub(super) fn drop_empty(definition: &mut Value) {
+    let empty = [Value::Null, json!([]), json!({}), json!(""), json!(0), json!(false)];
+    for section in ["/sonobuoy-config", "/spec", ""] {
+        if let Some(fields) = definition.pointer_mut(section).and_then(Value::as_object_mut) {
+            fields.retain(|_, value| !empty.contains(value));
+        }
     }
 }

@@ -133,7 +133,11 @@ fn parse_action(flags: &mut Flags, scope: &CurrentRunScope) -> Result<Action, Er
             .map(|image| parse_conformance_image(image).ok_or_else(unsupported_image))
             .transpose()?;
         let (registry, release) = image.map(|(host, release)| (host.to_owned(), release)).unzip();
-        Action::Images { task: ImagesTask::List(registry), release, dry_run: false }
+        Action::Images {
+            task: ImagesTask::List { registry, has_suite: false },
+            release,
+            dry_run: false,
+        }
     } else if resume {
         Action::Wait(wait)
     } else {

@@ -1,15 +1,16 @@
 //! Translates a command line of `sonobuoy` into a [`Request`].
 
-use std::path::Path;
-
 use multibeam_images::default_repo_list;
 use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
 use multibeam_support::error::Error;
 
 use super::flags::{Flags, Syntax, invalid_value, unsupported};
 use super::gen_plugin;
+use super::host::Host;
+use super::setup::take_release;
 use super::sonobuoy_run::{
-    RUN_WAIT_MINUTES, WAIT_WITHOUT_VALUE, take_release, take_wait_options, translate_run,
+    Files, Generated, RUN_WAIT_MINUTES, WAIT_WITHOUT_VALUE, take_wait_options, translate_gen,
+    translate_run,
 };
 use crate::request::{
     Action, CurrentRunScope, ImagesTask, Request, ResultsMode, ResultsQuery, Tool,
@@ -19,16 +20,18 @@ const HELP: &str = "\
 Sonobuoy's commands, run by Multibeam. See docs/switching.md.
 
 Commands:
-  run        Start a run in the background: --mode, --e2e-focus, --e2e-skip, --plugin, --wait, ...
+  run        Start a run in the background: --mode, --e2e-focus, --e2e-skip, --plugin, --wait,
+             --config FILE, -f FILE, ...
   wait       Wait for it to finish
   status     Show its progress: --json, --show-all
-  logs       Print its log: -f
+  logs       Print its log: -f, -p PLUGIN
   retrieve   Copy its archive to a directory, and print the name: -f NAME, -x
   results    Show the results in an archive: -p PLUGIN, -m report|detailed|dump|readable
   delete     Cancel and delete it: --all also cleans the cluster
   images     list, pull, push, download, or delete the images of the suite
-  gen plugin Print the definition of a plugin: --name, --image, --cmd, --env, ...
-  gen default-image-config
+  gen        Print a file for `run -f`, with the flags of `run`
+  gen plugin Print the definition of a plugin: e2e, systemd-logs, or --name, --image, --cmd, ...
+  gen config, gen default-image-config
   version
 ";
 
@@ -99,19 +102,15 @@ const LOG_FLAGS: [&str; 14] = [
 ];
 
 /// The time limit of `delete --wait` without a value.
-const DELETE_WAIT_MINUTES: u32 = 60;
+const DELETE_WAIT_MINUTES: u64 = 60;
 
 /// The commands that are translated.
 const COMMANDS: [&str; 10] =
     ["delete", "gen", "help", "images", "logs", "results", "retrieve", "run", "status", "wait"];
 
 /// Unsupported commands, each with a hint at the alternative.
-const UNSUPPORTED_COMMANDS: [(&str, &str); 7] = [
+const UNSUPPORTED_COMMANDS: [(&str, &str); 6] = [
     ("e2e", "`multibeam list` lists the specs of a release"),
-    (
-        "gen",
-        "nothing has to be applied to the cluster; `multibeam run --save FILE` writes a run file",
-    ),
     ("get", "`multibeam status` shows a run"),
     ("images", "`multibeam doctor --pull` checks that the nodes can pull the images"),
     ("modes", "`multibeam run --help` describes them"),
@@ -119,25 +118,50 @@ const UNSUPPORTED_COMMANDS: [(&str, &str); 7] = [
     ("query", "`multibeam doctor --snapshot DIR` takes a snapshot"),
 ];
 
-/// Translates the arguments of `sonobuoy`. `failed_specs` returns the names of the failed specs in an archive, and
-/// `read` loads a file for `--configmap`.
+/// A command line that cannot be translated.
+#[derive(Debug)]
+pub struct Refusal {
+    /// Why not.
+    pub error: Error,
+    /// If it was to start a run: where.
+    pub run: Option<CurrentRunScope>,
+}
+
+/// Translates the arguments of `sonobuoy`.
 ///
 /// # Errors
 /// When the arguments are invalid or unsupported.
-pub fn sonobuoy(
+pub async fn sonobuoy(args: &[String], host: &impl Host) -> Result<Request, Box<Refusal>> {
+    let mut run = scope_of_run(args);
+    translate(args, host, &mut run).await.map_err(|error| Box::new(Refusal { error, run }))
+}
+
+/// `run` gets the namespace that a file names.
+async fn translate(
     args: &[String],
-    working_dir: &Path,
-    failed_specs: impl Fn(&Path) -> Result<Vec<String>, Error>,
-    read: impl Fn(&Path) -> Result<String, Error>,
+    host: &impl Host,
+    run: &mut Option<CurrentRunScope>,
 ) -> Result<Request, Error> {
     let mut flags = Flags::parse(args, &SYNTAX)?;
-    let scope = take_scope(&mut flags);
     let positional = std::mem::take(&mut flags.positional);
     let positional = Vec::from_iter(positional.iter().map(String::as_str));
     let wants_help =
         flags.take_bool("help")? || positional.first() == Some(&"help") || args.is_empty();
     let positional = positional.strip_prefix(&["help"]).unwrap_or(&positional);
     flags.take_without_effect(&LOG_FLAGS);
+    let files = match positional {
+        ["run"] | ["gen", ..] => Files::take(&mut flags, positional == ["run"], host),
+        _ => Ok(Files::default()),
+    };
+    let scope = take_scope(&mut flags);
+    *run = run.take().map(|_| scope.clone());
+    let files = files?;
+    let generated = match positional {
+        ["gen"] => Some(Generated::Manifest),
+        ["gen", "config"] => Some(Generated::Config),
+        ["gen", "plugin", name @ ("e2e" | "systemd-logs")] => Some(Generated::BuiltInPlugin(name)),
+        _ => None,
+    };
     let action = match positional {
         // There is no command. An unknown flag may have consumed it as its value, so let `finish` report such a flag
         // first.
@@ -147,8 +171,8 @@ pub fn sonobuoy(
                 .hint("`sonobuoy --help` lists the commands"));
         }
         [] => Ok(Action::Print(HELP.to_owned())),
-        ["run"] => translate_run(&mut flags, &scope, working_dir, failed_specs),
-        ["gen", "plugin"] => gen_plugin::definition(&mut flags, read).map(Action::Print),
+        ["run"] => translate_run(&mut flags, files, &scope, host).await,
+        ["gen", "plugin"] => gen_plugin::definition(&mut flags, host).map(Action::Print),
         ["delete"] => {
             let wait = take_wait_options(&mut flags, DELETE_WAIT_MINUTES)?;
             flags.take_without_effect(&["rbac"]);
@@ -158,7 +182,10 @@ pub fn sonobuoy(
                 dry_run: flags.take_bool("dry-run")?,
             })
         }
-        _ => translate_other_command(&mut flags, positional),
+        _ => match generated {
+            Some(what) => translate_gen(&mut flags, files, what, &scope, host).await,
+            None => translate_other_command(&mut flags, positional),
+        },
     };
     let (action, notes) = match action {
         Ok(_) if wants_help => {
@@ -183,7 +210,7 @@ fn take_scope(flags: &mut Flags) -> CurrentRunScope {
 
 /// Extracts the kubeconfig, context, and namespace from a `run` command line that could not be translated. Other flags
 /// are not parsed, because an unknown flag may or may not take a value.
-pub(crate) fn scope_of_run(args: &[String]) -> Option<CurrentRunScope> {
+fn scope_of_run(args: &[String]) -> Option<CurrentRunScope> {
     const SCOPE_FLAGS: [&str; 4] = ["--kubeconfig", "--context", "--namespace", "-n"];
     let (mut scope_args, mut command, mut args) = (Vec::new(), None, args.iter());
     while let Some(arg) = args.next() {
@@ -214,7 +241,9 @@ fn translate_other_command(flags: &mut Flags, positional: &[&str]) -> Result<Act
             json: flags.take_bool("json")?,
             show_all: flags.take_bool("show-all")?,
         },
-        ["logs"] => translate_logs(flags)?,
+        ["logs"] => {
+            Action::Logs { follow: flags.take_bool("follow")?, plugin: flags.take_value("plugin") }
+        }
         ["retrieve"] | ["retrieve", _] => {
             flags.take_without_effect(&["retrieve-path"]);
             let directory = positional.get(1).copied().unwrap_or_default().into();
@@ -231,10 +260,6 @@ fn translate_other_command(flags: &mut Flags, positional: &[&str]) -> Result<Act
             translate_images(flags, task)?
         }
         ["gen", "default-image-config"] => Action::Print(default_repo_list()),
-        ["gen", "plugin", name @ ("e2e" | "systemd-logs")] => {
-            let hint = format!("give these flags to `sonobuoy run --plugin {name}`");
-            return Err(unsupported(&format!("`sonobuoy gen plugin {name}`"), &hint));
-        }
         ["version"] => Action::Version { short: flags.take_bool("short")? },
         _ => {
             let alternative = UNSUPPORTED_COMMANDS
@@ -244,16 +269,6 @@ fn translate_other_command(flags: &mut Flags, positional: &[&str]) -> Result<Act
             return Err(unsupported(&format!("`sonobuoy {}`", positional.join(" ")), hint));
         }
     })
-}
-
-fn translate_logs(flags: &mut Flags) -> Result<Action, Error> {
-    match flags.take_value("plugin").as_deref() {
-        None | Some("e2e" | "sonobuoy") => Ok(Action::Logs { follow: flags.take_bool("follow")? }),
-        Some(other) => Err(unsupported(
-            &format!("`logs --plugin {other}`"),
-            "the logs of plugins are in the archive",
-        )),
-    }
 }
 
 fn translate_results(flags: &mut Flags, archive: &str) -> Result<Action, Error> {
@@ -307,7 +322,7 @@ fn translate_images(flags: &mut Flags, task: &str) -> Result<Action, Error> {
             match task {
                 "pull" => ImagesTask::Pull,
                 "download" => ImagesTask::Download,
-                _ => ImagesTask::List(None),
+                _ => ImagesTask::List { registry: None, has_suite: true },
             }
         }
     };

@@ -1,16 +1,21 @@
-//! Translates the flags of `sonobuoy run` into a command line of `multibeam run`.
+//! `sonobuoy run` and `sonobuoy gen`: turns a [`Setup`] into a command line of `multibeam run`, or into a file.
 
 use std::path::Path;
 use std::time::Duration;
 
-use multibeam_ginkgo::argv::quote_meta;
-use multibeam_runner::Mode;
-use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
-use multibeam_support::error::Error;
-use multibeam_text::release::upstream_release;
+use multibeam_run_format::export::sonobuoy::to_yaml;
+use multibeam_runner::suites::repo_list::REPO_LIST_ENV;
+use multibeam_support::error::{Error, ErrorKind, OrFail as _};
+use serde_json::Value;
 
-use super::e2e::{E2eSettings, FOCUS, PARALLEL, PROVIDER, SKIP, flag_name};
-use super::flags::{Flags, invalid_value, unsupported};
+use super::built_in;
+use super::config::Config;
+use super::e2e::{ANY_PARALLELISM, EXTRA_ARGS, PARALLEL, PROVIDER, flag_name};
+use super::flags::{Flags, unsupported};
+use super::gen_plugin::{drop_empty, take_config_map};
+use super::host::{Host, PluginFile};
+use super::manifest;
+use super::setup::{Setup, Variable, ignore_flags, parse_count};
 use crate::native::NativeCommand;
 use crate::request::{Action, CurrentRunScope, WaitOptions};
 
@@ -18,247 +23,193 @@ use crate::request::{Action, CurrentRunScope, WaitOptions};
 pub(super) const WAIT_WITHOUT_VALUE: &str = "usual";
 
 /// The time limit for a run if `--wait` has no value.
-pub(super) const RUN_WAIT_MINUTES: u32 = 24 * 60;
+pub(super) const RUN_WAIT_MINUTES: u64 = 24 * 60;
 
-/// The timeout to use for Sonobuoy's `--timeout 0`, which means no limit.
-const UNLIMITED_TIMEOUT: &str = "720h";
+/// The longest time limit of a run. It stands for Sonobuoy's `--timeout 0`, and for the huge numbers that mean the same.
+const MAX_TIMEOUT_HOURS: u64 = 720;
 
-/// The plugins that Sonobuoy has built in.
-const E2E: &str = "e2e";
-const SYSTEMD_LOGS: &str = "systemd-logs";
+/// What `--config` or `--file` holds beyond the defaults that it gives to flags.
+#[derive(Debug, Default)]
+pub(super) struct Files {
+    pub(super) config: Config,
+    plugins: Option<Vec<PluginFile>>,
+}
 
-/// Flags about Sonobuoy's own pod and its checks.
-const NO_EFFECT_FLAGS: [&str; 11] = [
-    "aggregator-node-selector",
-    "dns-namespace",
-    "dns-pod-labels",
-    "force-image-pull-policy",
-    "image-pull-policy",
-    "namespace-psa-enforce-level",
-    "rbac",
-    "security-context-mode",
-    "show-default-podspec",
-    "skip-preflight",
-    "sonobuoy-image",
-];
-
-/// Flags that only set a variable of the plugin e2e.
-const E2E_VARIABLE_FLAGS: [(&str, &str); 6] = [
-    ("e2e-focus", FOCUS),
-    ("e2e-skip", SKIP),
-    ("e2e-parallel", PARALLEL),
-    ("e2e-repo-config", REPO_LIST_ENV),
-    ("e2e-repo", REPO_ENV),
-    ("ssh-user", "KUBE_SSH_USER"),
-];
-
-/// Translates `sonobuoy run`. The built-in `e2e` plugin becomes the run's suite, `systemd-logs` becomes
-/// `--journal-pod`, and other plugins are passed on with `--plugin`. `failed_specs` reads the archive named by
-/// `--rerun-failed`.
-pub(super) fn translate_run(
-    flags: &mut Flags,
-    scope: &CurrentRunScope,
-    working_dir: &Path,
-    failed_specs: impl Fn(&Path) -> Result<Vec<String>, Error>,
-) -> Result<Action, Error> {
-    flags.reject_if_present("file", "give `run` the flags that `gen` got")?;
-    flags.reject_if_present("config", "use flags, or a run file with `multibeam run -f`")?;
-    let mut plugins = flags.take_values("plugin");
-    let uses_default_plugins = plugins.is_empty();
-    let mut take_plugin = |name: &str| {
-        plugins.extract_if(.., |plugin| plugin == name).count() > 0 || uses_default_plugins
-    };
-    let (has_e2e, has_journals) = (take_plugin(E2E), take_plugin(SYSTEMD_LOGS));
-    check_plugins(flags, &plugins)?;
-
-    let mut e2e_and_journal_images =
-        (flags.take_value("kube-conformance-image"), flags.take_value("systemd-logs-image"));
-    for value in flags.take_values("plugin-image") {
-        match value.split_once(':') {
-            Some((E2E, image)) => e2e_and_journal_images.0 = Some(image.to_owned()),
-            Some((SYSTEMD_LOGS, image)) => e2e_and_journal_images.1 = Some(image.to_owned()),
-            _ => {
-                let hint = "name the image in the plugin's file";
-                return Err(unsupported(&format!("--plugin-image {value}"), hint));
-            }
+impl Files {
+    /// Reads the files. This comes first, because they may name the namespace.
+    pub(super) fn take(flags: &mut Flags, is_run: bool, host: &impl Host) -> Result<Self, Error> {
+        if let Some(file) = is_run.then(|| flags.take_value("file")).flatten() {
+            ignore_flags(flags);
+            let text = host.read(Path::new(if file == "-" { "/dev/stdin" } else { &file }))?;
+            let (config, plugins) =
+                manifest::read(&text, flags).map_err(|error| error.with_context(file))?;
+            return Ok(Self { config, plugins: Some(plugins) });
         }
+        let Some(file) = flags.take_value("config") else { return Ok(Self::default()) };
+        let config = Config::read(&host.read(Path::new(&file))?, flags)
+            .map_err(|error| error.with_context(file))?;
+        Ok(Self { config, plugins: None })
     }
-    let (mut e2e, plugin_env) = take_plugin_settings(flags, working_dir, failed_specs)?;
-    (e2e.release, e2e.image) = (take_release(flags)?, e2e_and_journal_images.0);
-    let (timeout, wait) =
-        (flags.take_number("timeout")?, take_wait_options(flags, RUN_WAIT_MINUTES)?);
-    let timeout =
-        timeout.map(
-            |seconds| {
-                if seconds > 0 { format!("{seconds}s") } else { UNLIMITED_TIMEOUT.to_owned() }
-            },
-        );
-    flags.take_without_effect(&NO_EFFECT_FLAGS);
+}
 
-    let mut command = if has_e2e {
+/// Translates `sonobuoy run`. The plugin `e2e` becomes the run's suite, `systemd-logs` becomes `--journal-pod`, and
+/// other plugins are passed on with `--plugin`.
+pub(super) async fn translate_run(
+    flags: &mut Flags,
+    files: Files,
+    scope: &CurrentRunScope,
+    host: &impl Host,
+) -> Result<Action, Error> {
+    let is_given = flags.has("e2e-parallel");
+    let Setup { mut e2e, suite, has_journals, journal_image, own, variables, timeout_seconds } =
+        Setup::take(flags, &files.config, files.plugins, host).await?;
+    let wait = take_wait_options(flags, RUN_WAIT_MINUTES)?;
+    let timeout = timeout_seconds.map(|seconds| {
+        if (1..MAX_TIMEOUT_HOURS * 3600).contains(&seconds) {
+            format!("{seconds}s")
+        } else {
+            format!("{MAX_TIMEOUT_HOURS}h")
+        }
+    });
+    let mut command = if suite.is_some() {
+        if !is_given && e2e.env.get(PARALLEL).is_some_and(|value| value == "false") {
+            flags.notes.push(format!("specs run one at a time, because {PARALLEL} is false (hint: set it to {ANY_PARALLELISM})"));
+        }
         // The conformance image's default provider is `local`, but the suite's own default is `skeleton`.
         e2e.env.entry(PROVIDER.to_owned()).or_insert_with(|| "local".to_owned());
         e2e.into_command(flags)?
-    } else {
-        plugins_only_command(e2e, flags)?
-    };
-    scope.add_cluster_flags(&mut command);
-    if !has_e2e && plugins.is_empty() {
+    } else if own.is_empty() {
         let hint = "`multibeam doctor --snapshot DIR --journal-pod` collects the journals";
         return Err(unsupported("a run without tests", hint));
-    }
-    if has_e2e && !command.suite_args.iter().any(|arg| flag_name(arg) == "ginkgo.timeout") {
+    } else {
+        if e2e.release.is_some() && own.iter().all(|plugin| plugin.name() != built_in::E2E) {
+            let note = "--kubernetes-version has no effect on plugins: they get the version of the cluster";
+            flags.notes.push(note.to_owned());
+        }
+        // The registry list also determines where the plugins' sidecar image is pulled from.
+        let env = Vec::from_iter(e2e.env.remove(REPO_LIST_ENV).map(|file| (REPO_LIST_ENV, file)));
+        NativeCommand { env, ..NativeCommand::new(&["run"]) }
+    };
+    scope.add_cluster_flags(&mut command);
+    if suite.is_some() && !command.suite_args.iter().any(|arg| flag_name(arg) == "ginkgo.timeout") {
         command.add_flag("timeout", &timeout);
     }
-    command.add_flag("plugin-timeout", timeout.filter(|_| !plugins.is_empty()));
-    command.add_flag("plugin", plugins);
-    command.add_flag("plugin-env", plugin_env);
+    command.add_flag("plugin-timeout", timeout.filter(|_| !own.is_empty()));
+    for plugin in own {
+        let path = plugin.path.map_or_else(
+            || host.write_temporary(&plugin.definition.to_document().to_string()),
+            Ok,
+        )?;
+        command.add_flag("plugin", [path.to_string_lossy()]);
+    }
+    command.add_flag(
+        "plugin-env",
+        variables.iter().map(|Variable { plugin, name, value }| format!("{plugin}.{name}={value}")),
+    );
     command.words.push("--snapshot".to_owned());
     if has_journals {
-        let image = e2e_and_journal_images.1.map(|image| format!("={image}")).unwrap_or_default();
+        let image = journal_image.map(|image| format!("={image}")).unwrap_or_default();
         command.words.push(format!("--journal-pod{image}"));
     }
     Ok(Action::Run { native: command, wait })
 }
 
-/// The command for a run without the `e2e` plugin, in which only the user's plugins run.
-fn plugins_only_command(mut e2e: E2eSettings, flags: &mut Flags) -> Result<NativeCommand, Error> {
-    let mut command = NativeCommand::new(&["run"]);
-    // Keep the registry list even without e2e: it determines where the plugins' sidecar image is pulled from.
-    command.env.extend(e2e.env.remove(REPO_LIST_ENV).map(|file| (REPO_LIST_ENV, file)));
-    if !e2e.env.is_empty() || e2e.image.is_some() || e2e.mode != Mode::NonDisruptiveConformance {
-        let hint = "set them in the plugin's file";
-        return Err(unsupported("settings of e2e without `--plugin e2e`", hint));
-    }
-    if e2e.release.is_some() {
-        flags.notes.push(
-            "--kubernetes-version has no effect on plugins: they get the version of the cluster"
-                .to_owned(),
-        );
-    }
-    Ok(command)
+/// What `sonobuoy gen` is asked for.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Generated<'a> {
+    Manifest,
+    Config,
+    BuiltInPlugin(&'a str),
 }
 
-/// Rejects the plugin options that Multibeam cannot honour: renaming with `FILE@NAME`, restricted permissions, and a
-/// custom service account.
-fn check_plugins(flags: &mut Flags, plugins: &[String]) -> Result<(), Error> {
-    let is_renamed = |plugin: &&String| {
-        let path = plugin.split(['?', '#']).next().unwrap_or_default();
-        path.rsplit('/').next().is_some_and(|name| name.contains('@'))
-    };
-    if let Some(plugin) = plugins.iter().find(is_renamed) {
-        // In a URL, the `@` might also end a password.
-        let renamed = if plugin.contains("://") { "URL@NAME" } else { plugin };
-        let hint = "change `plugin-name` in a copy of the file";
-        return Err(unsupported(&format!("--plugin {renamed}"), hint));
-    }
-    let hint = "Multibeam works with the rights of your kubeconfig";
-    if let Some(permissions) = flags
-        .take_value("aggregator-permissions")
-        .filter(|rights| !rights.eq_ignore_ascii_case("clusterAdmin"))
-    {
-        return Err(unsupported(&format!("--aggregator-permissions {permissions}"), hint));
-    }
-    let account_flags = ["service-account-name", "existing-service-account"];
-    if !plugins.is_empty() {
-        account_flags.iter().try_for_each(|flag| flags.reject_if_present(flag, hint))?;
-    }
-    flags.take_without_effect(&account_flags);
-    Ok(())
-}
-
-/// Returns the settings of the `e2e` plugin, and the environment variables of the user's plugins. As in Sonobuoy, a
-/// later flag overrides an earlier one.
-fn take_plugin_settings(
+/// Translates `sonobuoy gen`, `gen config`, and `gen plugin` for a built-in plugin.
+pub(super) async fn translate_gen(
     flags: &mut Flags,
-    working_dir: &Path,
-    failed_specs: impl Fn(&Path) -> Result<Vec<String>, Error>,
-) -> Result<(E2eSettings, Vec<String>), Error> {
-    for (first, second) in [
-        ("mode", "e2e-focus"),
-        ("mode", "e2e-skip"),
-        ("mode", "rerun-failed"),
-        ("e2e-repo-config", "e2e-repo"),
-    ] {
-        if flags.has(first) && flags.has(second) {
-            return Err(Error::input(format!("expected either --{first} or --{second}")));
-        }
+    files: Files,
+    what: Generated<'_>,
+    scope: &CurrentRunScope,
+    host: &impl Host,
+) -> Result<Action, Error> {
+    if let Generated::BuiltInPlugin(name) = what {
+        flags.default_to("plugin", vec![name.to_owned()]);
     }
-    let (mut e2e, mut plugin_env) = (E2eSettings::new(Mode::NonDisruptiveConformance), Vec::new());
-    let names =
-        [&E2E_VARIABLE_FLAGS.map(|(flag, _)| flag)[..], &["mode", "plugin-env", "rerun-failed"]];
-    for (flag, value) in flags.take_all(&names.concat()) {
-        match flag.as_str() {
-            "mode" => {
-                let mode =
-                    Mode::ALL.into_iter().find(|mode| mode.name().eq_ignore_ascii_case(&value));
-                let mode_names = Mode::ALL.map(Mode::name).join(", ");
-                e2e.mode = mode.ok_or_else(|| {
-                    invalid_value(&format!("one of {mode_names}"), "mode", &value)
-                })?;
-                e2e.env.retain(|name, _| ![FOCUS, SKIP, PARALLEL].contains(&name.as_str()));
-            }
-            "rerun-failed" => {
-                let specs = failed_specs(Path::new(&value))?;
-                if specs.is_empty() {
-                    return Err(Error::input(format!("no spec has failed in {value}")));
-                }
-                let patterns = Vec::from_iter(specs.iter().map(|spec| quote_meta(spec) + "$"));
-                e2e.set_env(FOCUS, patterns.join("|"));
-                e2e.set_env(SKIP, "");
-            }
-            "plugin-env" => {
-                let (key, content) = value.split_once('=').unwrap_or((&value, ""));
-                match key.split_once('.') {
-                    Some((E2E, name)) => e2e.set_env(name, content),
-                    Some((SYSTEMD_LOGS | "sonobuoy", _)) => flags.note_no_effect(key.to_owned()),
-                    Some(_) => plugin_env.push(format!("{key}={content}")),
-                    None => return Err(invalid_value("PLUGIN.NAME=VALUE", "plugin-env", key)),
-                }
-            }
-            _ => {
-                let variables = E2E_VARIABLE_FLAGS.iter().filter(|(name, _)| *name == flag);
-                variables.for_each(|(_, variable)| e2e.set_env(variable, &value));
-            }
-        }
+    let needs_no_cluster =
+        flags.peek("kubernetes-version") == Some("ignore") || matches!(what, Generated::Config);
+    let docker_config = match what {
+        Generated::BuiltInPlugin(_) => None,
+        _ => flags.take_value("e2e-docker-config-file"),
+    };
+    let mut setup = Setup::take(flags, &files.config, None, host).await?;
+    flags.take_without_effect(&["wait", "wait-output"]);
+    let mut config = files.config.to_document(&scope.namespace, setup.timeout_seconds);
+    if let Some(path) = docker_config {
+        config["E2EDockerConfigFile"] = host.working_dir().join(path).to_string_lossy().into();
     }
-    // Make paths absolute, because the suite runs in another working directory.
-    let mut take_absolute_path =
-        |flag| flags.take_value(flag).map(|path| working_dir.join(path).display().to_string());
-    e2e.env.extend(take_absolute_path("ssh-key").map(|key| ("KUBE_SSH_KEY_PATH".to_owned(), key)));
-    let docker_config = take_absolute_path("e2e-docker-config-file");
-    e2e.suite_args.extend(docker_config.map(|path| format!("--e2e-docker-config-file={path}")));
-    Ok((e2e, plugin_env))
+    if setup.suite.is_some()
+        && setup.e2e.release.is_none()
+        && setup.e2e.image.is_none()
+        && !needs_no_cluster
+    {
+        setup.e2e.release = Some(host.cluster_release(scope).await?);
+    }
+    let mut plugins = definitions(setup, host)?;
+    Ok(Action::Print(match what {
+        Generated::Config => format!("{config}\n"),
+        Generated::Manifest => {
+            flags.notes.push(manifest::NOT_FOR_KUBECTL.to_owned());
+            manifest::write(&scope.namespace, &config, &plugins)?
+        }
+        Generated::BuiltInPlugin(name) => {
+            let plugin =
+                plugins.iter_mut().find(|plugin| plugin["sonobuoy-config"]["plugin-name"] == name);
+            let plugin = plugin.ok_or_else(|| {
+                Error::input(format!("--plugin or --config leaves out the plugin {name}"))
+            })?;
+            for (file, text) in take_config_map(flags, host)? {
+                plugin["config-map"][file] = text.into();
+            }
+            to_yaml(plugin).or_fail(ErrorKind::Input)?
+        }
+    }))
 }
 
-/// Takes the Kubernetes release from the flags. `None` means the cluster's own release.
-pub(super) fn take_release(flags: &mut Flags) -> Result<Option<String>, Error> {
-    let legacy_flag = flags.take_value("kube-conformance-image-version");
-    match flags.take_value("kubernetes-version").or(legacy_flag).as_deref() {
-        None | Some("auto" | "ignore") => Ok(None),
-        Some("latest") => Err(unsupported(
-            "--kubernetes-version latest",
-            "name the image with --kube-conformance-image",
-        )),
-        Some(version) => match upstream_release(version) {
-            None => Err(invalid_value("a version such as v1.36.2", "kubernetes-version", version)),
-            release => Ok(release),
-        },
+/// The definitions of all plugins with their settings, sorted by name.
+fn definitions(setup: Setup, host: &impl Host) -> Result<Vec<Value>, Error> {
+    let Setup { mut e2e, suite, has_journals, journal_image, mut own, variables, .. } = setup;
+    for Variable { plugin, name, value } in variables {
+        let found = own.iter_mut().find(|own| own.name() == plugin);
+        let found = found.ok_or_else(|| {
+            Error::input(format!("--plugin-env names the plugin {plugin}, which is not in the run"))
+        })?;
+        found.definition.set_env_var(&name, &value);
     }
+    // Scripts replace the values of these variables.
+    for (name, value) in [
+        (PARALLEL, ANY_PARALLELISM),
+        (EXTRA_ARGS, "--progress-report-url=http://localhost:8099/progress"),
+    ] {
+        e2e.env.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+    }
+    let mut plugins = Vec::from_iter(own.iter().map(|plugin| plugin.definition.to_document()));
+    plugins.extend(suite.map(|suite| built_in::write_e2e(e2e, suite, host)).transpose()?);
+    plugins.extend(has_journals.then(|| built_in::journal_definition(journal_image.as_deref())));
+    plugins.iter_mut().for_each(drop_empty);
+    plugins.sort_by_key(|plugin| plugin["sonobuoy-config"]["plugin-name"].to_string());
+    Ok(plugins)
 }
 
 /// Takes `--wait` and `--wait-output`. `default_minutes` applies to a `--wait` without a value.
 pub(super) fn take_wait_options(
     flags: &mut Flags,
-    default_minutes: u32,
+    default_minutes: u64,
 ) -> Result<Option<WaitOptions>, Error> {
     let is_silent =
         flags.take_value("wait-output").is_some_and(|output| output.eq_ignore_ascii_case("silent"));
     let minutes = match flags.take_value("wait").as_deref() {
         None => 0,
         Some(WAIT_WITHOUT_VALUE) => default_minutes,
-        Some(text) => text.parse().map_err(|_| invalid_value("a number", "wait", text))?,
+        Some(text) => parse_count("wait", text)?,
     };
-    let limit = Duration::from_secs(60) * minutes;
+    let limit = Duration::from_secs(minutes.min(MAX_TIMEOUT_HOURS * 60 * 12) * 60);
     Ok((minutes > 0).then_some(WaitOptions { limit, is_silent, output_dir: None }))
 }

@@ -2,24 +2,83 @@
 
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-use std::path::Path;
+mod files;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use multibeam_switching::{Action, Request, translate};
+use futures::FutureExt as _;
+use multibeam_support::error::Error;
+use multibeam_switching::translate::{Host, PluginFile};
+use multibeam_switching::{Action, CurrentRunScope, Request, translate};
 
 const CONFIG: &str =
     "parallel: 3\nskip: Slow\nkubeconfig: ~/k\nextraArgs: [--num-nodes=2]\nfocus: x\n";
 
+/// Files in memory. A file that is not there is a plugin with the file's name.
+#[derive(Default)]
+struct FakeHost(RefCell<BTreeMap<PathBuf, String>>);
+
+impl Host for FakeHost {
+    fn working_dir(&self) -> &Path {
+        Path::new("/here")
+    }
+
+    fn read(&self, path: &Path) -> Result<String, Error> {
+        let name = path.file_stem().unwrap().display();
+        let plugin =
+            || format!("sonobuoy-config: {{driver: Job, plugin-name: {name}}}\nspec: {{image: i}}");
+        Ok(self.0.borrow().get(path).cloned().unwrap_or_else(plugin))
+    }
+
+    fn failed_specs(&self, _: &Path) -> Result<Vec<String>, Error> {
+        Ok(vec!["[sig-a] x".to_owned(), "y".to_owned()])
+    }
+
+    async fn plugin_files(&self, source: &str) -> Result<Vec<PluginFile>, Error> {
+        Ok(vec![PluginFile {
+            name: source.to_owned(),
+            path: Some(source.into()),
+            text: self.read(source.as_ref())?,
+        }])
+    }
+
+    async fn cluster_release(&self, _: &CurrentRunScope) -> Result<String, Error> {
+        Ok("v1.36.2".to_owned())
+    }
+
+    fn write_temporary(&self, text: &str) -> Result<PathBuf, Error> {
+        Ok(self.put("temporary", text))
+    }
+
+    fn write_lasting(&self, text: &str) -> Result<PathBuf, Error> {
+        Ok(self.put("lasting", text))
+    }
+}
+
+impl FakeHost {
+    fn put(&self, name: &str, text: &str) -> PathBuf {
+        self.0.borrow_mut().insert(name.into(), text.to_owned());
+        name.into()
+    }
+
+    fn request(&self, line: &str) -> Result<Request, String> {
+        let args = shlex::split(line).unwrap();
+        let request = match args[0].as_str() {
+            "sonobuoy" => translate::sonobuoy(&args[1..], self)
+                .now_or_never()
+                .unwrap()
+                .map_err(|refusal| refusal.error),
+            _ => translate::hydrophone(&args[1..], "/home/me", |_| Ok(CONFIG.to_owned())),
+        };
+        request.map_err(|error| error.to_string())
+    }
+}
+
 fn request(line: &str) -> Result<Request, String> {
-    let args = shlex::split(line).unwrap();
-    let failed = |_: &Path| Ok(vec!["[sig-a] x".to_owned(), "y".to_owned()]);
-    let request = match args[0].as_str() {
-        "sonobuoy" => {
-            translate::sonobuoy(&args[1..], Path::new("/here"), failed, |_| Ok(String::new()))
-        }
-        _ => translate::hydrophone(&args[1..], "/home/me", |_| Ok(CONFIG.to_owned())),
-    };
-    request.map_err(|error| error.message().to_owned())
+    FakeHost::default().request(line)
 }
 
 #[test]
@@ -74,6 +133,16 @@ fn translated_runs_select_the_same_specs_as_the_original_tools() {
             "sonobuoy run -p mine.yaml --plugin-env mine.A=b=c --plugin-env mine.B --timeout 5",
             "run --plugin-timeout 5s --plugin mine.yaml --plugin-env mine.A=b=c --plugin-env mine.B= --snapshot",
         ),
+        // People write a huge number to mean no limit.
+        (
+            "sonobuoy run -p e2e -m quick --timeout 9999999 --wait=99999999999",
+            "run --mode quick --timeout 720h --snapshot",
+        ),
+        (
+            "sonobuoy run -p e2e -m quick --timeout 10800000000",
+            "run --mode quick --timeout 720h --snapshot",
+        ),
+        ("sonobuoy run -p e2e -m quick --timeout=-1", "run --mode quick --timeout 720h --snapshot"),
         (
             "hydrophone --conformance --parallel 8 -o out",
             "run --mode certified-conformance --processes 8",
@@ -124,8 +193,9 @@ fn plugin_only_runs_keep_the_registry_config_and_timeout() {
 #[test]
 fn errors_name_the_unsupported_argument() {
     for (line, named) in [
-        ("sonobuoy run --config c.json", "--config"),
-        ("sonobuoy run -f gen.yaml", "--file"),
+        ("sonobuoy run --config c.json", "c.json"),
+        ("sonobuoy run -f gen.yaml", "output of `sonobuoy gen`"),
+        ("sonobuoy run --timeout soon", "--timeout"),
         ("sonobuoy run --mode quick --e2e-focus a", "--e2e-focus"),
         ("sonobuoy run --mode fast", "fast"),
         ("sonobuoy run -p https://me:sesame@example.com/p.yaml@q", "--plugin URL@NAME"),
@@ -139,7 +209,6 @@ fn errors_name_the_unsupported_argument() {
         ("hydrophone --new-switch --conformance", "--new-switch"),
         ("sonobuoy gen plugin -n Big -i i", "lower-case"),
         ("sonobuoy gen plugin -n a -i i -t pod", "--type"),
-        ("sonobuoy gen plugin e2e", "gen plugin e2e"),
         ("sonobuoy run -p e2e@second", "--plugin e2e@second"),
         ("sonobuoy run -p p.yaml --plugin-image p:other", "--plugin-image"),
         ("sonobuoy run -p p.yaml --existing-service-account", "--existing-service-account"),

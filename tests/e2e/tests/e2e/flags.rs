@@ -6,6 +6,7 @@ use std::process::Command;
 use multibeam_e2e::{Program, RunFile, Scratch, suites, trace, wait_for};
 use nix::sys::signal::Signal;
 
+use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Cluster, Lab};
 
 /// A directory with the suite that pretends to be Kubernetes', as a source of all releases.
@@ -172,4 +173,75 @@ fn pods_cannot_get_their_suite_from_a_directory() {
     let args = ["run", "--in-cluster", "--registry", "official"];
     let output = Program::start(multibeam(&scratch, &[&a], &args)).wait().expect(3);
     assert!(output.stderr.contains("--pod-image"), "{}", output.stderr);
+}
+
+#[test]
+fn flags_override_a_run_file() {
+    let scratch = Scratch::new();
+    let file = RunFile::new("absent.test".as_ref())
+        .target("t", &["c"])
+        .env("KEPT", "1")
+        .set(&["suite", "focus"], ["nothing"]);
+    scratch.run_file("run.yaml", file.clone().set(&["suite", "skip"], ["works 1"]));
+    scratch.run_file("certified.yaml", file.set(&["certified"], true));
+    let suite = suites::quirks(suites::NEWEST).display().to_string();
+    let run = |line: &str| {
+        let words = line.split(',').map(|word| word.replace("SUITE", &suite));
+        scratch.run(words)
+    };
+    let flags = "-f,run.yaml,--suite,SUITE,--focus,works [1-4],--skip,works 2,--label,build=17,--name,nightly";
+    let _ = run(&format!(
+        "run,--plain,{flags},--processes,1,--timeout,5m,--env,A=b,--fail-fast,--,--ginkgo.v"
+    ))
+    .expect(0);
+    let (summary, target) = (scratch.results().summary(), scratch.results().target("t"));
+    assert_eq!((&summary["name"], &target["labels"]["build"]), (&"nightly".into(), &"17".into()));
+    assert_eq!(target["specs"]["states"]["passed"], 2);
+    let arguments = target["suite"]["arguments"].to_string();
+    assert!(arguments.contains("ginkgo.v"), "{arguments}");
+    let listed = run(&format!("list,{flags}")).expect(0).stdout;
+    assert!(listed.contains("works 3") && !listed.contains("works 2"), "{listed}");
+    for (flags, expected) in [
+        ("certified.yaml,--skip,a", "takes no --skip a"),
+        ("certified.yaml,--,--ginkgo.label-filter=a", "takes no --label-filter a"),
+        ("certified.yaml,--,--ginkgo.skip-file=a", "skip-file is not allowed"),
+        ("run.yaml,--skip,a|", "matches every spec"),
+        ("run.yaml,--env,KUBECONFIG=k", "KUBECONFIG is not allowed"),
+        ("run.yaml,--,--kubeconfig=k", "cannot name a cluster"),
+    ] {
+        let stderr = run(&format!("run,--suite,SUITE,-f,{flags}")).expect(3).stderr;
+        assert!(stderr.contains(expected), "{flags}: {stderr}");
+    }
+}
+
+#[test]
+fn the_timeout_flag_overrides_that_of_a_run_file() {
+    let suite = GeneratedSuite::new(&[it("waits", &["hang"])]);
+    suite.run_file(|file| file.set(&["suite", "timeout"], "24h").target("t", &["c"]));
+    let output = suite.output("run -f run.yaml --timeout 2s", 1);
+    // The time may also be up before the spec starts.
+    let messages = ["suite timeout", "the suite's timeout of 2s has elapsed"];
+    assert!(messages.iter().any(|message| output.contains(message)), "{output}");
+}
+
+#[test]
+fn one_process_keeps_the_order_of_the_plain_suite_in_every_run() {
+    let (scratch, suite) = (Scratch::new(), suites::shaped(suites::KUBERNETES));
+    let order = |name: &str, mut command: Command| {
+        command.env("MULTIBEAM_TRACE", scratch.path().join(name)).env("SHAPED_SCALE", "200");
+        let _ = Program::start(command).wait().expect(0);
+        let lines = trace::read(&scratch.path().join(name)).into_iter();
+        Vec::from_iter(lines.filter(|line| line.event == "start").map(|line| line.text))
+    };
+    let flags = ["--ginkgo.seed=1", "--ginkgo.focus=Kubectl client"];
+    let plain = order("plain", scratch.multibeam_at(&suite, flags));
+    assert!(plain.len() > 5, "{plain:?}");
+    let (lab, suite) = (Lab::new(), suite.to_str().unwrap());
+    let cluster = lab.cluster("a");
+    for night in ["first", "second"] {
+        let mut run =
+            multibeam(&scratch, &[&cluster], &["run", "--suite", suite, "--processes", "1"]);
+        run.arg("--").args(flags);
+        assert_eq!(order(night, run), plain, "{night}");
+    }
 }

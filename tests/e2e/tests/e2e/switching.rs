@@ -1,6 +1,7 @@
 //! Scripts written for Sonobuoy and Hydrophone, run against Multibeam installed under those names.
 
 mod current;
+mod same_output;
 mod scripts;
 
 use std::fs::{self, Permissions};
@@ -69,8 +70,8 @@ fn the_commands_from_the_guides_work_in_order() {
         ! sonobuoy status";
     let ProgramOutput { stdout, stderr, .. } = sh(&scratch, &east, script).expect(0);
     for expected in [
-        "registry.k8s.io/pause:3.10 -> localhost:1/mine/pause:3.10\n",
-        "passed [sig-node] Pods should be submitted and removed",
+        "SUCCESS! -- 1 Passed",
+        "no-exit was specified, sonobuoy is now blocking",
         "Plugin: e2e\nStatus: passed\n",
         "\nPlugin: systemd-logs\nStatus: passed\nTotal: 2\n",
         "API Server version: v1.36.2\nNode health: 2/2 (100%)\n",
@@ -78,6 +79,10 @@ fn the_commands_from_the_guides_work_in_order() {
     ] {
         assert!(stdout.contains(expected), "{expected}: {stdout}");
     }
+    assert!(
+        stderr.contains("registry.k8s.io/pause:3.10 -> localhost:1/mine/pause:3.10\n"),
+        "{stderr}"
+    );
     assert!(stderr.contains("+ multibeam run --mode quick --suite v1.36.2 "), "{stderr}");
     assert_eq!(stderr.matches("--sonobuoy-image has no effect").count(), 1, "{stderr}");
     let text = |name: &str| fs::read_to_string(scratch.path().join(name)).expect(name);
@@ -112,13 +117,13 @@ fn failed_tests_are_found_where_scripts_look() {
     let scratch = scratch_with_tools(&east);
     let script = r#"
         export SHAPED_FAIL='Kubectl diff'
-        sonobuoy delete --wait=10
+        sonobuoy delete --wait=10 >&2
         sonobuoy run --wait --e2e-parallel=true --e2e-focus 'Kubectl (diff|version)' --e2e-skip '\[Slow\]' \
             --image-pull-policy Always --plugin-env=e2e.E2E_EXTRA_GINKGO_ARGS='-v --timeout=90m --procs=2' >&2
         archive=$(sonobuoy retrieve)
         sonobuoy results $archive --mode=report | grep -Fx -A1 'Failed tests:'
         sonobuoy results $archive -p=e2e --mode=detailed | grep -c '"status":"failed"'
-        sonobuoy run --rerun-failed $archive --plugin-env e2e.E2E_DRYRUN=true > again
+        sonobuoy run --rerun-failed $archive --plugin-env e2e.E2E_DRYRUN=true 2> again
         hydrophone --focus='Kubectl diff' --skip='Serial|Flaky' -v 2 -p 1 --output-dir out >&2 || echo "status $?"
         hydrophone --focus='Kubectl version' >&2"#;
     let stdout = sh(&scratch, &east, script).expect(0).stdout;
@@ -128,7 +133,10 @@ fn failed_tests_are_found_where_scripts_look() {
     );
     assert!(stdout.ends_with("\n1\nstatus 1\n"), "{stdout}");
     let text = |name: &str| fs::read_to_string(scratch.path().join(name)).expect(name);
-    assert!(text("again").contains("Kubectl diff") && !text("again").contains("Kubectl version"));
+    assert!(
+        text("again").contains("\n[sig-cli] Kubectl client Kubectl diff")
+            && !text("again").contains("Kubectl version")
+    );
     assert!(text("out/junit_01.xml").contains("<failure") && text("out/e2e.log").contains("FAIL!"));
     assert!(text("e2e.log").contains("SUCCESS!"));
 }
@@ -151,7 +159,7 @@ fn slow_a_run_that_does_not_reach_its_end_never_seems_to_have_passed() {
     let script = script.replace("$0", program_path().to_str().unwrap());
     let stdout = sh(&scratch, &east, &script).expect(0).stdout;
     assert!(
-        stdout.starts_with("second 1\nretrieve 1\n1\nPlugin: e2e\nStatus: failed\n"),
+        stdout.starts_with("second 1\nretrieve 2\n1\nPlugin: e2e\nStatus: failed\n"),
         "{stdout}"
     );
     assert!(stdout.ends_with("\nthe run is incomplete\n"), "{stdout}");
@@ -184,8 +192,8 @@ fn slow_a_script_follows_a_run_of_its_own_plugin() {
         ! hydrophone --continue";
     let stdout = sh(&scratch, &east, script).expect(0).stdout;
     for expected in [
-        "+multibeam\n",
-        "plugin=mine node=global container=plugin\n",
+        "v0.57.5\n",
+        "pod=\"sonobuoy-mine-job-global\" container=\"plugin\"\n",
         "registry.k8s.io/pause:3.10\n",
     ] {
         assert!(stdout.contains(expected), "{expected}: {stdout}");

@@ -22,10 +22,10 @@ use crate::client::bounded_file::{self, MAX_RESPONSE_BYTES};
 use crate::client::error::ClusterError;
 use crate::client::explain::short_cause;
 use crate::client::kubeconfig::private::replace_in_kubeconfigs;
-use crate::client::proxy::{ProxyError, environment_proxy};
 use crate::client::redact::redact;
 use crate::client::tls::{self, ServerTrust, TlsError};
 use crate::client::transport::{self, ConnectOptions, HttpClient, basic_auth_header};
+use multibeam_trust::proxy::{ProxyError, environment_proxy};
 
 /// How long before its expiry a token is renewed. The margin gives suite processes, which reread their token file once
 /// a minute, time to pick up the new token.

@@ -1,10 +1,11 @@
 //! Builds the test cases of `sonobuoy_results.yaml` from Ginkgo's JSON report, as Sonobuoy would from the JUnit file.
-//! Spec output is omitted, because the archive's JUnit file has it.
+//! Only failed specs have their output, of which the archive's JUnit file has all.
 
+use multibeam_ginkgo::disposition::SUITE_TIMEOUT_MESSAGE;
 use std::io::{BufReader, Read};
 
 use multibeam_ginkgo::render::ReportDialect;
-use multibeam_ginkgo::render::junit::{Outcome, case_name_and_outcome};
+use multibeam_ginkgo::render::junit::{Outcome, case_name_and_outcome, timeline_text};
 use multibeam_ginkgo::report::{GoTime, SpecReport, read_reports};
 use multibeam_ginkgo::spec::full_text;
 
@@ -18,16 +19,17 @@ const MAX_FAILURE_BYTES: usize = 64 << 10;
 type SortKey = (String, GoTime);
 
 /// Builds Sonobuoy's result tree: a file item, containing a suite item, containing the cases in JUnit order. `dialect`
-/// is the suite's Ginkgo version.
+/// is the suite's Ginkgo version. Also returns whether the suite was told to stop at a failure, or ran out of time.
 pub(super) fn junit_file_item(
     report: &mut dyn Read,
     dialect: ReportDialect,
-) -> Result<SonobuoyItem, ExportError> {
+) -> Result<(SonobuoyItem, bool), ExportError> {
     let mut cases: Vec<(SortKey, SonobuoyItem)> = Vec::new();
-    let mut last_error = None;
+    let (mut last_error, mut has_timed_out) = (None, false);
     let suites =
         read_reports(BufReader::new(report), |spec: SpecReport| match case_item(&spec, dialect) {
             Ok(item) => {
+                has_timed_out |= spec.failure.message == SUITE_TIMEOUT_MESSAGE;
                 let texts = &spec.container_hierarchy_texts;
                 let text = full_text(texts, &spec.leaf_node_text, dialect.version());
                 cases.push(((text, spec.start_time), item));
@@ -44,7 +46,9 @@ pub(super) fn junit_file_item(
     let suite =
         SonobuoyItem::with_children(name, cases.into_iter().map(|(_, item)| item).collect());
     let file = SonobuoyItem::with_children("junit_01.xml", vec![suite]);
-    Ok(file.with("file", "results/global/junit_01.xml").with("type", "file"))
+    let has_stopped_itself =
+        has_timed_out || suites.iter().any(|suite| suite.suite_config.fail_fast);
+    Ok((file.with("file", "results/global/junit_01.xml").with("type", "file"), has_stopped_itself))
 }
 
 fn case_item(spec: &SpecReport, dialect: ReportDialect) -> Result<SonobuoyItem, ExportError> {
@@ -53,7 +57,15 @@ fn case_item(spec: &SpecReport, dialect: ReportDialect) -> Result<SonobuoyItem, 
         Outcome::Passed => SonobuoyItem::new(name, "passed"),
         Outcome::Skipped(_) => SonobuoyItem::new(name, "skipped"),
         Outcome::Failed { element, text, .. } => {
-            let details = [(element.to_owned(), truncate(&text).into())].into();
+            let timeline = timeline_text(spec, dialect)?;
+            let texts = [
+                (element, &text[..]),
+                ("system-out", spec.captured_std_out_err.as_bytes()),
+                ("system-err", &timeline),
+            ];
+            let texts = texts.into_iter().filter(|(_, text)| !text.is_empty());
+            let details =
+                texts.map(|(key, text)| (key.to_owned(), truncate(text).into())).collect();
             SonobuoyItem { details, ..SonobuoyItem::new(name, "failed") }
         }
     })

@@ -33,6 +33,16 @@ impl SonobuoyItem {
         Self { name: name.into(), status: status.to_owned(), ..Self::default() }
     }
 
+    /// Creates a leaf item that says why results are missing.
+    pub fn missing_result(reason: &str, status: &str) -> Self {
+        Self { details: [("error".to_owned(), reason.into())].into(), ..Self::new(reason, status) }
+    }
+
+    /// Whether this is a [`Self::missing_result`].
+    pub fn is_missing_result(&self) -> bool {
+        self.details.get("error").is_some_and(|reason| *reason == self.name)
+    }
+
     /// Creates a parent of `items`. Its status is `failed` if any leaf failed, `unknown` if any leaf is unknown or
     /// `items` is empty, and `passed` otherwise. If any leaf has a custom status, the parent lists the count of each
     /// status instead.

@@ -227,7 +227,10 @@ pub fn check(file: &LoadedRunFile, notices: &Notices) -> Result<(), Error> {
 }
 
 /// Returns `path` if it is a file, or the YAML files in it if it is a directory.
-fn definition_files(path: &Path) -> Result<Vec<PathBuf>, Error> {
+///
+/// # Errors
+/// When it is a URL, or a directory that is unreadable or has no such file.
+pub fn definition_files(path: &Path) -> Result<Vec<PathBuf>, Error> {
     if path.to_string_lossy().contains("://") && !path.exists() {
         return Err(Error::input("expected a file or a directory as a plugin, got a URL")
             .hint("download it first"));

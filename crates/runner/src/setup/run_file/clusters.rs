@@ -151,7 +151,11 @@ pub(crate) fn pin_contexts(spec: &mut RunSpec) {
 /// # Errors
 /// If it is a pipe, or a file that is only known by a descriptor of this process.
 pub fn require_lasting_kubeconfig(path: &Path, reader: &str) -> Result<(), Error> {
-    if path.exists() && path != Path::new("/dev/null") && resolve_regular_file(path).is_none() {
+    if path.exists()
+        && !path.is_dir()
+        && path != Path::new("/dev/null")
+        && resolve_regular_file(path).is_none()
+    {
         return Err(Error::input(format!(
             "{reader} cannot use the kubeconfig {}, because that is a pipe or a stream",
             path.display()

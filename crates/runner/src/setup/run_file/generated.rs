@@ -56,7 +56,7 @@ pub(crate) struct VerbatimSettings {
     pub(crate) label_filter: Option<String>,
     pub(crate) timeout: Option<Duration>,
     pub(crate) seed: Option<i64>,
-    pub(crate) fail_fast: bool,
+    pub(crate) fail_fast: Option<bool>,
     pub(crate) env: BTreeMap<String, String>,
     pub(crate) args: Vec<String>,
 }
@@ -172,7 +172,7 @@ impl RunFromFlags {
         let VerbatimSettings { name, labels, seed, fail_fast, .. } = &self.settings;
         name.iter().for_each(|name| file.add("--name", format!("name: {}", yaml_scalar(name))));
         seed.inspect(|seed| file.add("--seed", format!("seed: {seed}")));
-        if *fail_fast {
+        if *fail_fast == Some(true) {
             file.add("--fail-fast", "failFast: true");
         }
         match self.processes {

@@ -8,8 +8,8 @@ use multibeam_run_format::context::SkipWithReason;
 use multibeam_run_format::expected::RunFileOutline;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
 use multibeam_runfile::{
-    Code, Coverage, Diagnostics, Mode, PluginList, ResourceMention, RunFile, RunFileAnalysis,
-    Severity,
+    Code, Coverage, Diagnostics, MentionedResource, Mode, PluginList, ResourceMention, RunFile,
+    RunFileAnalysis, Severity,
 };
 use multibeam_runs::request::options::RunOptions;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -20,6 +20,7 @@ use multibeam_support::notice::Notices;
 use super::disk;
 use super::disk::PathChecks;
 use super::findings::require_valid;
+use super::generated::{RunFromFlags, SuiteChoice};
 use super::paths::resolve_path;
 use super::single_target::SingleTarget;
 use super::spec::run_spec;
@@ -125,20 +126,48 @@ pub fn load_source(
     require_valid(run_file, diagnostics, notices)
 }
 
-/// Like [`load_run_file`], but the run has only one of the file's targets.
-pub(crate) fn load_single_target(
-    path: &Path,
-    single_target: &SingleTarget,
+/// Like [`load_run_file`], with the suite and the registry that `flags` name, and with `single_target` only that one.
+pub(crate) fn load_with_replacements(
+    source: SourceFile,
+    single_target: Option<&SingleTarget>,
+    flags: &RunFromFlags,
     mode: Option<Mode>,
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
-    let SourceFile { name, bytes, directory } = SourceFile::read(path)?;
-    let mut contents = parse_contents(&name, &bytes, mode, path_checks);
+    let SourceFile { name, bytes, directory } = source;
+    let needs = if flags.suite.is_some() { PathChecks::NOTHING } else { path_checks };
+    let mut contents = parse_contents(&name, &bytes, mode, needs);
     let all_targets = contents.run.iter().flat_map(target_names).collect();
-    single_target.retain_only_target(&mut contents)?;
+    single_target.map(|target| target.retain_only_target(&mut contents)).transpose()?;
+    replace_suite(&mut contents, flags);
     let (run_file, diagnostics) = validate_contents(contents, name, &directory, path_checks);
     Ok(LoadedRunFile { all_targets, ..require_valid(run_file, diagnostics, notices)? })
+}
+
+/// Applies `--suite` and `--registry` before paths are checked, because the suite that is replaced need not exist.
+fn replace_suite(contents: &mut RunFileAnalysis, flags: &RunFromFlags) {
+    let Some(RunFile { targets, images, .. }) = &mut contents.run else { return };
+    for suite in targets.iter_mut().map(|target| &mut target.suite) {
+        if let Some(choice) = flags.suite.clone() {
+            (suite.binary, suite.release, suite.sha256) = match choice {
+                SuiteChoice::Binary(path) => (path, None, None),
+                SuiteChoice::Release(release) => (String::new(), Some(release), None),
+            };
+        }
+        if flags.registry.is_some() {
+            suite.registry = flags.registry.clone().filter(|_| flags.is_registry_local);
+        }
+    }
+    images.mirror =
+        flags.registry.clone().filter(|_| !flags.is_registry_local).or(images.mirror.take());
+    if flags.suite.is_some() {
+        use MentionedResource::{Binary, Digest, Release};
+        contents.plugins.is_alone = false;
+        contents.mentions.retain(|mention| {
+            !matches!(mention.what, Binary { .. } | Release { .. } | Digest { .. })
+        });
+    }
 }
 
 fn target_names(file: &RunFile) -> BTreeSet<String> {

@@ -36,7 +36,7 @@ use crate::setup::run_file::findings::require_valid_with_findings;
 use crate::setup::run_file::generated::{
     ClusterEntry, RunFromFlags, SuiteChoice, VerbatimSettings,
 };
-use crate::setup::run_file::load::{LoadedRunFile, SourceFile, load_run_file, validate_run_file};
+use crate::setup::run_file::load::{LoadedRunFile, SourceFile, validate_run_file};
 
 /// The name of the generated file in messages, unless it is saved.
 const GENERATED_FILE_NAME: &str = "flags";
@@ -99,7 +99,7 @@ pub struct Selection {
     pub save: Option<PathBuf>,
 }
 
-/// Loads a run file, or generates one from `selection` if `file` is `None`.
+/// Loads a run file with `selection` on top of it, or generates one from `selection` if `file` is `None`.
 ///
 /// # Errors
 /// When the file or a flag is wrong, or a cluster cannot be asked for its release.
@@ -110,15 +110,16 @@ pub async fn load(
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
-    let options = RunOptions { mode, ..RunOptions::default() };
-    load_or_generate(file, selection, &options, RunFilePurpose::Run, None, path_checks, notices)
-        .await
+    let (options, purpose) = (RunOptions { mode, ..RunOptions::default() }, RunFilePurpose::Run);
+    match file {
+        Some(path) => selection.load_on_top_of(path, None, mode, purpose, path_checks, notices),
+        None => generate(selection, &options, purpose, None, path_checks, notices).await,
+    }
 }
 
-/// Implements [`load`]. A file saved with `--save` also includes `options`. `location` is where the run
-/// is about to start, if it is.
-pub(crate) async fn load_or_generate(
-    file: Option<&Path>,
+/// Generates a run file from `selection`. A file saved with `--save` also includes `options`. `location` is where the
+/// run is about to start, if it is.
+pub(crate) async fn generate(
     selection: &Selection,
     options: &RunOptions,
     purpose: RunFilePurpose,
@@ -126,33 +127,54 @@ pub(crate) async fn load_or_generate(
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
-    let Some(file) = file else {
-        let run =
-            interpret_flags(selection, options, purpose, location, path_checks, notices).await?;
-        let name = selection.save.as_ref().map(|path| path.display().to_string());
-        let (file, name) =
-            (run.generate_run_file(), name.unwrap_or_else(|| GENERATED_FILE_NAME.to_owned()));
-        let (run_file, diagnostics) =
-            validate_run_file(SourceFile::generated(name, file.text())?, run.mode, path_checks);
-        let mut run_file =
-            require_valid_with_findings(run_file, file.attribute_to_flags(&diagnostics), notices)?;
-        // Forget the positions of paths, so that later diagnostics do not point to lines of a file that the user has
-        // never seen.
-        run_file.mentioned_paths.clear();
-        if !run.are_clusters_named {
-            run_file.run.disruptive_specs = DisruptiveSpecs::UnnamedCluster;
+    let run = interpret_flags(selection, options, purpose, location, path_checks, notices).await?;
+    let mut run_file = validate_flags(&run, selection.save.as_deref(), path_checks, notices)?;
+    // Forget the positions of paths, so that later diagnostics do not point to lines of a file that the user has never
+    // seen.
+    run_file.mentioned_paths.clear();
+    if !run.are_clusters_named {
+        run_file.run.disruptive_specs = DisruptiveSpecs::UnnamedCluster;
+    }
+    run_file.filter_flags = run.filter_flags();
+    run_file.filter_flags.extend(options.mode.map(|mode| format!("--mode {mode}")));
+    if let Some(path) = &selection.save {
+        let text =
+            run.with_secrets(|secret| encrypt_text(secret, notices)).generate_run_file().text();
+        save(path, &(text + &options.to_run_file_lines()?))?;
+        notices.info(format_args!("saved as {}", path.display()));
+    }
+    Ok(run_file)
+}
+
+/// Checks flags by the rules of a run file that is at `path`. Findings name the flags.
+fn validate_flags(
+    run: &RunFromFlags,
+    path: Option<&Path>,
+    path_checks: PathChecks,
+    notices: &Notices,
+) -> Result<LoadedRunFile, Error> {
+    let name = path.map_or(GENERATED_FILE_NAME.to_owned(), |path| path.display().to_string());
+    let file = run.generate_run_file();
+    let (run_file, diagnostics) =
+        validate_run_file(SourceFile::generated(name, file.text())?, run.mode, path_checks);
+    require_valid_with_findings(run_file, file.attribute_to_flags(&diagnostics), notices)
+}
+
+/// Reads the value of `--registry`. Also returns whether it is an archive or a directory.
+fn parse_registry(registry: Option<&str>) -> Result<(Option<String>, bool), Error> {
+    Ok(match registry.map(SuiteSource::parse).transpose()? {
+        Some(SuiteSource::Registry(registry)) => (Some(registry), false),
+        // Make the path absolute, because the run file may be in a different directory.
+        Some(SuiteSource::Archive(path) | SuiteSource::Directory(path)) => {
+            let path = std::path::absolute(path).or_fail(ErrorKind::Input)?;
+            (Some(path.to_string_lossy().into_owned()), true)
         }
-        run_file.filter_flags = run.filter_flags();
-        run_file.filter_flags.extend(options.mode.map(|mode| format!("--mode {mode}")));
-        if let Some(path) = &selection.save {
-            let text =
-                run.with_secrets(|secret| encrypt_text(secret, notices)).generate_run_file().text();
-            save(path, &(text + &options.to_run_file_lines()?))?;
-            notices.info(format_args!("saved as {}", path.display()));
-        }
-        return Ok(run_file);
-    };
-    load_run_file(file, options.mode, path_checks, notices)
+        None => (None, false),
+    })
+}
+
+fn filter_with_mode_error(mode: Mode) -> Error {
+    Error::input(format!("mode {mode} selects the specs, so it takes no filter"))
 }
 
 /// The error for `multibeam run` without a run file or flags. The conformance suite disrupts a cluster, so Multibeam
@@ -211,7 +233,7 @@ async fn interpret_flags(
     let names_specs = is_rerun || !flags.focus.is_empty() || settings.label_filter.is_some();
     let has_filters = names_specs || !flags.skip.is_empty();
     if let Some(mode) = mode.filter(|_| has_filters) {
-        return Err(Error::input(format!("mode {mode} selects the specs, so it takes no filter")));
+        return Err(filter_with_mode_error(mode));
     }
     let has_only_plugins =
         !flags.plugins.is_empty() && suite.is_none() && mode.is_none() && !has_filters;
@@ -233,16 +255,7 @@ async fn interpret_flags(
     // minus the skipped specs.
     let only_skips = !names_specs && !is_custom_suite && mode.is_none();
     let focus = if only_skips { Mode::CertifiedConformance.focus() } else { flags.focus.clone() };
-    let (registry, is_registry_local) =
-        match flags.registry.as_deref().map(SuiteSource::parse).transpose()? {
-            Some(SuiteSource::Registry(registry)) => (Some(registry), false),
-            // Make the path absolute, because `--save` may write the run file to a different directory.
-            Some(SuiteSource::Archive(path) | SuiteSource::Directory(path)) => {
-                let path = std::path::absolute(path).or_fail(ErrorKind::Input)?;
-                (Some(path.to_string_lossy().into_owned()), true)
-            }
-            None => (None, false),
-        };
+    let (registry, is_registry_local) = parse_registry(flags.registry.as_deref())?;
     if suite.is_none() && !has_only_plugins {
         choose_releases(&mut clusters, flags.registry.as_deref(), path_checks.suites, notices)
             .await;
@@ -348,7 +361,7 @@ fn extract_settings(given: &Selection) -> Result<(Selection, VerbatimSettings), 
             .next_back(),
         timeout: timeout.or(given.timeout).filter(|timeout| !timeout.is_zero()),
         seed,
-        fail_fast: fail_fast.unwrap_or(given.fail_fast),
+        fail_fast: fail_fast.or(given.fail_fast.then_some(true)),
         env: given.env.iter().cloned().collect(),
         args: attempts.into_iter().chain(suite_args).collect(),
     };

@@ -19,7 +19,8 @@ fn set_cluster_uid(cluster: &Cluster<'_>, uid: &str) {
 }
 
 fn assert_no_run(scratch: &Scratch, cluster: &Cluster<'_>, command: &str) {
-    let ProgramOutput { stdout, stderr, .. } = sh(scratch, cluster, command).expect(1);
+    let ProgramOutput { stdout, stderr, .. } =
+        sh(scratch, cluster, command).expect(if command.ends_with("retrieve") { 2 } else { 1 });
     assert!(stdout.is_empty() && stderr.contains("there is no run"), "{command}: {stdout}{stderr}");
 }
 

@@ -38,8 +38,8 @@ fn slow_rancher_looks_for_the_word_deleted() {
         while sonobuoy status --kubeconfig=$KUBECONFIG | grep -q 'still running'; do sleep 0.2; done
         sonobuoy status --kubeconfig=$KUBECONFIG | grep -q 'Sonobuoy has completed'
         sonobuoy results $(sonobuoy retrieve --kubeconfig=$KUBECONFIG) | grep -m1 Status
-        sonobuoy delete --all --wait --kubeconfig=$KUBECONFIG | grep -o deleted
-        sonobuoy delete --all --wait --kubeconfig=$KUBECONFIG | grep -o deleted"#,
+        sonobuoy delete --all --wait --kubeconfig=$KUBECONFIG | grep -m1 -o deleted
+        sonobuoy delete --all --wait --kubeconfig=$KUBECONFIG | grep -m1 -o deleted"#,
     );
     assert_eq!(stdout, "Status: passed\ndeleted\ndeleted\n");
 }

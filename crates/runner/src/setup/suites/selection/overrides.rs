@@ -1,15 +1,82 @@
-//! Applies flags on top of an earlier run's settings, for `--rerun-failed`.
+//! Applies flags on top of a run file, or of an earlier run's settings for `--rerun-failed`.
 
 use std::path::Path;
 
 use multibeam_model::run::{ClusterSpec, RunSpec};
+use multibeam_runfile::Mode;
 use multibeam_support::error::Error;
+use multibeam_support::notice::Notices;
 
-use super::{Selection, extract_settings, kubeconfig_path, parse_suite};
-use crate::setup::run_file::clusters::resolve_cluster_flags;
-use crate::setup::run_file::generated::SuiteChoice;
+use super::{
+    NO_CLUSTER, RunFilePurpose, Selection, extract_settings, filter_with_mode_error,
+    kubeconfig_path, parse_registry, parse_suite, validate_flags,
+};
+use crate::setup::run_file::clusters::{ClusterSelection, resolve_cluster_flags};
+use crate::setup::run_file::disk::PathChecks;
+use crate::setup::run_file::generated::{ClusterEntry, RunFromFlags, SuiteChoice};
+use crate::setup::run_file::load::{LoadedRunFile, SourceFile, load_with_replacements};
+use crate::setup::run_file::single_target::SingleTarget;
 
 impl Selection {
+    /// Loads a run file, and overrides it with the flags.
+    pub(crate) fn load_on_top_of(
+        &self,
+        path: &Path,
+        single_target: Option<&SingleTarget>,
+        mode: Option<Mode>,
+        purpose: RunFilePurpose,
+        path_checks: PathChecks,
+        notices: &Notices,
+    ) -> Result<LoadedRunFile, Error> {
+        let overrides = Self { clusters: ClusterSelection::default(), ..self.clone() };
+        let (flags, settings) = extract_settings(&overrides)?;
+        if flags.specifies_clusters() {
+            return Err(Error::input("the suite's arguments cannot name a cluster for a run file")
+                .hint("with --target, --kubeconfig and --context before `--` replace the clusters of that target"));
+        }
+        let (registry, is_registry_local) = parse_registry(flags.registry.as_deref())?;
+        let mut given = RunFromFlags {
+            suite: flags.suite.as_deref().map(parse_suite).transpose()?,
+            registry,
+            is_registry_local,
+            focus: flags.focus,
+            has_explicit_focus: true,
+            skip: flags.skip,
+            settings,
+            processes: flags.processes,
+            clusters: vec![ClusterEntry { name: NO_CLUSTER.to_owned(), ..ClusterEntry::default() }],
+            ..RunFromFlags::default()
+        };
+        let mut file = load_with_replacements(
+            SourceFile::read(path)?,
+            single_target,
+            &given,
+            mode,
+            path_checks,
+            notices,
+        )?;
+        let is_certified = file.run.certified && purpose != RunFilePurpose::Rerun;
+        file.filter_flags = given.filter_flags();
+        if let Some(filter) = file.filter_flags.first() {
+            if let Some(mode) = mode {
+                return Err(filter_with_mode_error(mode));
+            } else if is_certified {
+                return Err(Error::input(format!(
+                    "{} is certified, so it takes no {filter}",
+                    file.name
+                ))
+                .hint("use a copy of the file without `certified`"));
+            } else if file.plugins.is_alone {
+                return Err(Error::input(format!("{} has no suite for {filter}", file.name))
+                    .hint("add --suite"));
+            }
+        }
+        given.mode = is_certified.then_some(Mode::CertifiedConformance);
+        validate_flags(&given, None, PathChecks::NOTHING, notices)?;
+        overrides.apply_to(&mut file.run)?;
+        Ok(file)
+    }
+
     /// Whether the suite binary or a kubeconfig is missing.
     pub(crate) fn refers_to_missing_files(&self) -> bool {
         self.suite.as_deref().is_some_and(|text| super::parse_suite(text).is_err())
@@ -42,7 +109,7 @@ impl Selection {
             })
     }
 
-    /// Overrides the settings of a run with the flags. Labels, variables, and arguments are added to the existing ones.
+    /// Overrides the settings of a run with the flags. Labels, variables, arguments, and skips are added to the existing ones.
     pub(crate) fn apply_to(&self, spec: &mut RunSpec) -> Result<(), Error> {
         let (flags, settings) = extract_settings(self)?;
         if let Some(first) = spec.clusters.first().cloned().filter(|_| flags.specifies_clusters()) {
@@ -85,6 +152,9 @@ impl Selection {
                     &["ginkgo.flake-attempts"],
                 );
             }
+            if !flags.focus.is_empty() {
+                suite.focus.clone_from(&flags.focus);
+            }
             suite.skip.extend(flags.skip.clone());
             suite.label_filter = settings.label_filter.clone().or(suite.label_filter.take());
             suite.timeout = settings.timeout.unwrap_or(suite.timeout);
@@ -93,7 +163,7 @@ impl Selection {
         }
         spec.name = settings.name.unwrap_or(std::mem::take(&mut spec.name));
         spec.seed = settings.seed.or(spec.seed);
-        spec.fail_fast |= settings.fail_fast;
+        spec.fail_fast = settings.fail_fast.unwrap_or(spec.fail_fast);
         Ok(())
     }
 

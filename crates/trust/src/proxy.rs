@@ -1,5 +1,5 @@
-//! Chooses the proxy for an API server from the environment as Go programs do, so that the worker reaches a
-//! cluster in the same way as the suite.
+//! Chooses the proxy for a server from the environment as Go programs do, so that Multibeam reaches a host in the same
+//! way as kubectl, docker, and the suite.
 
 use std::net::IpAddr;
 
@@ -7,18 +7,20 @@ use http::Uri;
 
 /// A proxy URL is invalid. No message contains its password.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ProxyError {
+pub enum ProxyError {
+    /// It is no URL.
     #[error("its URL is invalid")]
     Url(#[from] http::uri::InvalidUri),
+    /// It has another scheme.
     #[error("it speaks {0}, expected http, https, or socks5")]
     Scheme(String),
 }
 
 /// The proxy for `server`: the kubeconfig's `proxy-url` if set, or else the one in the environment.
-pub(crate) fn select_proxy(
-    proxy_url: Option<&str>,
-    server: &Uri,
-) -> Result<Option<Uri>, ProxyError> {
+///
+/// # Errors
+/// If the URL of that proxy is invalid.
+pub fn select_proxy(proxy_url: Option<&str>, server: &Uri) -> Result<Option<Uri>, ProxyError> {
     match proxy_url.map(str::trim).filter(|url| !url.is_empty()) {
         Some(url) => parse_proxy_url(url).map(Some),
         None => environment_proxy(server),
@@ -26,7 +28,10 @@ pub(crate) fn select_proxy(
 }
 
 /// The proxy that the environment names for `server`.
-pub(crate) fn environment_proxy(server: &Uri) -> Result<Option<Uri>, ProxyError> {
+///
+/// # Errors
+/// If the URL of that proxy is invalid.
+pub fn environment_proxy(server: &Uri) -> Result<Option<Uri>, ProxyError> {
     let variable = |name: &str| {
         let value = std::env::var(name).ok().filter(|value| !value.is_empty());
         value.or_else(|| std::env::var(name.to_ascii_lowercase()).ok()).unwrap_or_default()
@@ -39,6 +44,23 @@ pub(crate) fn environment_proxy(server: &Uri) -> Result<Option<Uri>, ProxyError>
     url.map(|url| parse_proxy_url(&url)).transpose()
 }
 
+/// The same rule for a client of `reqwest`. It cannot fail, so a caller checks a request with [`check_proxy`] first.
+pub fn reqwest_proxy() -> reqwest::Proxy {
+    reqwest::Proxy::custom(|url| {
+        let proxy = environment_proxy(&url.as_str().parse().ok()?).ok()??.to_string();
+        // Go lets a SOCKS proxy resolve the name, whichever scheme it has.
+        Some(proxy.strip_prefix("socks5:").map_or(proxy.clone(), |rest| format!("socks5h:{rest}")))
+    })
+}
+
+/// Fails if the environment names an invalid proxy for `url`.
+///
+/// # Errors
+/// In that case.
+pub fn check_proxy(url: &reqwest::Url) -> Result<(), ProxyError> {
+    url.as_str().parse().map_or(Ok(()), |server| environment_proxy(&server).map(drop))
+}
+
 fn parse_proxy_url(url: &str) -> Result<Uri, ProxyError> {
     let url: Uri = url.parse()?;
     match url.scheme_str() {
@@ -48,12 +70,7 @@ fn parse_proxy_url(url: &str) -> Result<Uri, ProxyError> {
 }
 
 /// The proxy for `host:port`, given the values of `HTTPS_PROXY` (or `HTTP_PROXY`) and `NO_PROXY`.
-pub(crate) fn proxy_for(
-    host: &str,
-    port: u16,
-    https_proxy: &str,
-    no_proxy: &str,
-) -> Option<String> {
+fn proxy_for(host: &str, port: u16, https_proxy: &str, no_proxy: &str) -> Option<String> {
     let https_proxy = https_proxy.trim();
     let host = host
         .trim_start_matches('[')

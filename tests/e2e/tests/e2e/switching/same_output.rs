@@ -1,0 +1,211 @@
+//! What scripts can read from Sonobuoy v0.57.5 and Hydrophone v0.7.0, as seen with those tools on a real cluster.
+
+use super::{scratch_with_tools, sh};
+use crate::support::lab::Lab;
+
+/// A command, its exit status, and regular expressions that each match one whole line of its standard output. Without
+/// any, the output is empty.
+type Row<'a> = (&'a str, i32, &'a [&'a str]);
+
+fn check(rows: &[Row<'_>]) {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = scratch_with_tools(&east);
+    east.server.run_pods();
+    for (command, status, lines) in rows {
+        let output = sh(&scratch, &east, command);
+        assert_eq!(output.code(), *status, "{command}: {}{}", output.stdout, output.stderr);
+        assert_eq!(output.stdout.is_empty(), lines.is_empty(), "{command}: {}", output.stdout);
+        scratch.write("stdout", &output.stdout);
+        for line in *lines {
+            let grep = scratch
+                .multibeam_at("grep".as_ref(), ["-qxE", "-e", line, "stdout"])
+                .status()
+                .unwrap();
+            assert!(grep.success(), "{command}: no line {line} in {}", output.stdout);
+        }
+    }
+}
+
+const COMPLETED: &str = r"Sonobuoy has completed\. Use `sonobuoy retrieve` to get results\.";
+
+#[test]
+fn a_run_that_fails() {
+    check(&[
+        ("sonobuoy retrieve", 2, &[]),
+        (
+            "SHAPED_FAIL='Kubectl diff' sonobuoy run -n mine --wait --e2e-focus 'Kubectl (diff|version)'",
+            0,
+            &[
+                "[0-9:]{8} +e2e +global +complete +failed +Passed: .*",
+                "[0-9:]{8} Sonobuoy has completed.*",
+            ],
+        ),
+        (
+            "sonobuoy status -n mine",
+            0,
+            &[
+                " +e2e +complete +failed +1 +Passed: .*",
+                " +systemd-logs +complete +passed +2 +",
+                COMPLETED,
+            ],
+        ),
+        (
+            "sonobuoy status -n mine --json",
+            0,
+            &[r#".*"timestamp":"[^"]+","msg":"Test Suite completed".*\],"status":"complete",.*"#],
+        ),
+        (
+            "sonobuoy logs -n mine",
+            0,
+            &[
+                r#"namespace="mine" pod="sonobuoy-e2e-job-.*" container="e2e""#,
+                "Ran 2 of 402 Specs .*",
+                "Test Suite Failed",
+                ".*no-exit was specified.*",
+            ],
+        ),
+        ("sonobuoy retrieve -n mine -f a.tgz", 0, &[r"a\.tgz"]),
+        (
+            "tar tf a.tgz",
+            0,
+            &[
+                "meta/run.log",
+                "meta/query-time.json",
+                "podlogs/mine/sonobuoy-e2e-job-.*/logs/e2e.txt",
+            ],
+        ),
+        ("tar xOf a.tgz plugins/e2e/sonobuoy_results.yaml", 0, &["name: e2e", "status: failed"]),
+        (
+            "tar xOf a.tgz plugins/e2e/results/global/e2e.log",
+            0,
+            &["FAIL! -- 1 Passed .*", "Test Suite Failed"],
+        ),
+        (
+            "sonobuoy results a.tgz -m dump",
+            0,
+            &[
+                "status: failed",
+                "      status: failed",
+                " +failure: .*",
+                " +system-err: .*",
+                "node_health:",
+                "  total_nodes: 2",
+            ],
+        ),
+        ("sonobuoy delete -n mine --wait", 0, &[r#"Namespace "mine" has been deleted"#]),
+        ("sonobuoy status -n mine", 1, &[]),
+        ("sonobuoy delete -n mine", 0, &[]),
+    ]);
+}
+
+#[test]
+fn slow_a_run_that_stops_early_has_results() {
+    let run = |flags: &str| {
+        format!(
+            "sonobuoy run --wait {flags} >&2; sonobuoy status; sonobuoy results $(sonobuoy retrieve)"
+        )
+    };
+    let ginkgo = "-p e2e --e2e-focus Kubectl --plugin-env 'e2e.E2E_EXTRA_GINKGO_ARGS=--procs=1";
+    check(&[
+        (
+            &format!("export SHAPED_FAIL=.; {}", run(&format!("{ginkgo} --fail-fast'"))),
+            0,
+            &[" +e2e +complete +failed .*", COMPLETED, "Status: failed", "Failed: 1"],
+        ),
+        (
+            &format!("export SHAPED_SCALE=0.001; {}", run(&format!("{ginkgo} --timeout=3s'"))),
+            0,
+            &[" +e2e +complete +failed .*", COMPLETED, "Status: failed"],
+        ),
+        ("sonobuoy gen plugin -n late -i i -c sleep -a 1000 > late.yaml", 0, &[]),
+        (
+            &run("-p late.yaml --timeout 2"),
+            0,
+            &[" +late +failed +failed +1 +", COMPLETED, "Status: failed", "Failed: 1"],
+        ),
+    ]);
+}
+
+#[test]
+fn slow_a_run_in_progress() {
+    check(&[
+        ("SHAPED_GATE=$PWD/gate sonobuoy run -p e2e -m quick --timeout 9999999", 0, &[]),
+        ("sonobuoy status", 0, &[r"Sonobuoy is still running\. Runs can take .*"]),
+        ("sonobuoy retrieve", 2, &[]),
+        ("sonobuoy run", 1, &[]),
+        ("touch gate.parallel gate.serial; sonobuoy wait --wait-output silent", 0, &[]),
+        (
+            "sonobuoy logs -f -p e2e",
+            0,
+            &["Will run 1 of 402 specs", "SUCCESS! .*", "Test Suite Passed"],
+        ),
+    ]);
+}
+
+#[test]
+fn hydrophone_prints_the_log_of_the_suite() {
+    let lines = [
+        "Will run 2 of 402 specs",
+        r"Ran 2 of 402 Specs in [0-9.]+ seconds",
+        "Ginkgo ran 1 suite in .*",
+        "Test Suite Passed",
+    ];
+    check(&[
+        ("hydrophone --focus 'Kubectl (diff|version)' -v 2 -o out", 0, &lines),
+        ("cat out/e2e.log", 0, &lines),
+        ("hydrophone --focus 'Kubectl (diff|version)' --dry-run", 0, &lines),
+        ("SHAPED_FAIL=. hydrophone --focus 'Kubectl diff'", 1, &["Test Suite Failed"]),
+        ("hydrophone --cleanup", 0, &[]),
+    ]);
+}
+
+#[test]
+fn commands_without_a_run() {
+    check(&[
+        (
+            "sonobuoy version",
+            0,
+            &[r"Sonobuoy Version: v0\.57\.5", "Platform: linux/.*", "API Version check skipped .*"],
+        ),
+        (
+            "sonobuoy images",
+            0,
+            &["registry.k8s.io/conformance:v1.36.2", "registry.k8s.io/pause:3.10"],
+        ),
+        (
+            "hydrophone --list-images > images && ! grep conformance images && cat images",
+            0,
+            &["registry.k8s.io/pause:3.10"],
+        ),
+        ("sonobuoy retrieve --kubeconfig absent", 1, &[]),
+        // This is how an archive of Multibeam 0.8 has its results, and an old one of Sonobuoy has no health.
+        (
+            r#"mkdir -p old/meta old/plugins/e2e; echo '{"plugins":["e2e"]}' > old/meta/info.json
+            echo '{"name":"e2e","items":[{"name":"a => b","status":"failed"}]}' > old/plugins/e2e/sonobuoy_results.yaml"#,
+            0,
+            &[],
+        ),
+        ("sonobuoy results old", 0, &["Failed: 1", "Node health: 0/0"]),
+        ("sonobuoy results old -m dump", 0, &["  status: failed", "node_health:"]),
+        (
+            "sonobuoy results old -m detailed -p e2e",
+            0,
+            &[r#"\{"name":"a =\\u003e b","status":"failed",.*"#],
+        ),
+        (
+            r#"echo '{"error_summary":{"Errors":{"a":3,"b":12}}}' > old/meta/clusterhealth.json; sonobuoy results old"#,
+            0,
+            &["Errors detected in files:", "Errors:", "12 b", " 3 a"],
+        ),
+    ]);
+}
+
+#[test]
+fn slow_generated_files_go_through_pipes() {
+    let passed: &[&str] = &["[0-9:]{8} +e2e +global +complete +passed +Passed:  1, .*"];
+    check(&[
+        ("sonobuoy gen -m quick -p e2e | sonobuoy run -f - --wait", 0, passed),
+        ("bash -c 'sonobuoy run --wait -p <(sonobuoy gen plugin e2e) --mode quick'", 0, passed),
+    ]);
+}
