@@ -4,6 +4,7 @@
 //! spec timed out waiting for the blocked pod, or it used a node on which the probe (test pods that check the cluster)
 //! found a network fault.
 
+mod abnormal;
 mod probe_faults;
 mod requirements;
 mod suspected;
@@ -15,6 +16,8 @@ use multibeam_model::spec_text::is_disruptive;
 use multibeam_probe::needs::{Checkup, OWN_PODS_NEED_ID, UnmetNeed};
 use multibeam_probe::suspicion::Suspicions;
 use regex::Regex;
+
+pub use abnormal::{errors_in_output, held_object, list_abnormalities};
 
 pub(crate) use crate::failure_patterns::{
     ADMISSION_REJECTION_PATTERN, ADMISSION_SPEC_PATTERN, TIMEOUT_MESSAGE,

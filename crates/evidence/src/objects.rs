@@ -39,8 +39,7 @@ pub fn unmet_requirements_in_pods(snapshot: &Snapshot) -> Vec<UnmetNeed> {
 
 /// The unmet requirement that a container's output shows, if its pod has failed or does not become ready.
 pub fn unmet_requirement_in_output(pod: &Pod, output: &str) -> Option<UnmetNeed> {
-    let mut state = pod.state.split(", ").filter(|part| !part.contains("restart"));
-    if state.all(|part| ["Running", "Succeeded"].contains(&part)) {
+    if !pod.is_failing() {
         return None;
     }
     NEEDS.iter().filter(|requirement| !requirement.log_pattern.is_empty()).find_map(|requirement| {

@@ -59,10 +59,23 @@ pub struct FailedSpecEvidence {
     pub services: Vec<Service>,
     /// The reasons why its objects were stuck at the end.
     pub obstacles: Vec<Obstacle>,
+    /// The newest warning events in its namespaces, one for each reason.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+    /// What else was abnormal: refused logs, errors that its failing containers printed, and objects that finalizers hold.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub abnormal: Vec<String>,
     /// The other files in the failure's directory.
     pub files: Vec<String>,
     /// One message for each piece of evidence that could not be collected.
     pub gaps: Vec<String>,
+}
+
+impl FailedSpecEvidence {
+    /// Whether a fault of these nodes reaches the spec. Without nodes, it is a fault of the whole cluster.
+    pub(crate) fn is_within(&self, nodes: &[String]) -> bool {
+        nodes.is_empty() || self.pods.iter().any(|pod| nodes.contains(&pod.node))
+    }
 }
 
 /// The last known state of a spec's pod.
@@ -208,6 +221,14 @@ impl Evidence {
         self.probes.extend(other.probes.iter().cloned());
         self.probes.sort_by_key(|probe| probe.at);
         self.probes.dedup_by_key(|probe| probe.at);
+    }
+}
+
+impl Pod {
+    /// Whether the pod has failed, or does not become ready.
+    pub(crate) fn is_failing(&self) -> bool {
+        let mut state = self.state.split(", ").filter(|part| !part.contains("restart"));
+        !state.all(|part| ["Running", "Succeeded"].contains(&part))
     }
 }
 

@@ -1,6 +1,6 @@
 //! A snapshot of the Kubernetes objects in one spec's namespaces.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::Timestamp;
 use multibeam_probe::admission::AdmissionChange;
@@ -9,6 +9,9 @@ use serde_json::{Value, json};
 
 use crate::record::{Pod, Service};
 use crate::{container_statuses, json_items, json_str, name, status_condition};
+
+/// How many warning events the findings of a failure quote.
+const MAX_WARNINGS: usize = 5;
 
 /// The objects of one spec at one time. Secrets in them are not redacted yet.
 #[derive(Clone, Debug, Default)]
@@ -144,6 +147,20 @@ impl Snapshot {
             .collect()
     }
 
+    /// The newest warning event for each reason, the newest first.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut reasons = BTreeSet::new();
+        let warnings = self.events.iter().rev().filter(|event| {
+            event["type"] == "Warning" && reasons.insert(json_str(&event["reason"]))
+        });
+        let describe = |event: &Value| {
+            let [kind, name] = ["kind", "name"].map(|key| json_str(&event["involvedObject"][key]));
+            let [reason, message] = ["reason", "message"].map(|key| json_str(&event[key]).trim());
+            format!("warning {reason} for {kind} {name}: {}", message.replace('\n', " "))
+        };
+        warnings.take(MAX_WARNINGS).map(describe).collect()
+    }
+
     /// The events as text, one in each line.
     pub fn events(&self) -> String {
         let line = |event: &Value| {
@@ -151,8 +168,9 @@ impl Snapshot {
                 ["type", "reason", "message"].map(|key| json_str(&event[key]));
             let [object_kind, object_name] =
                 ["kind", "name"].map(|key| json_str(&event["involvedObject"][key]));
-            let repeats = event["count"]
+            let repeats = event["series"]["count"]
                 .as_u64()
+                .or(event["count"].as_u64())
                 .filter(|count| *count > 1)
                 .map(|count| format!(" ({count} times)"));
             let (at, repeats) = (last_occurrence(event), repeats.unwrap_or_default());

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use active_checks::{CheckResults, CheckRunner};
 use futures::future::join3;
-use multibeam_probe::needs::{Checkup, DoctorTrust, NEEDS, UnmetNeed};
+use multibeam_probe::needs::{Checkup, DoctorTrust, NEEDS, Need, UnmetNeed};
 pub use objects::{read_namespace_objects, timestamp_seconds_ago};
 use tokio::time::timeout;
 
@@ -136,16 +136,13 @@ impl FinishedCheckup {
         unchecked.retain(|id, _| !NEEDS.iter().any(|need| need.id == *id && need.only_explains));
         let finding = |unmet: &UnmetNeed| {
             let need = unmet.need()?;
-            // A requirement with `protected_fields` is unmet if admission control mutates those fields. That is not an
-            // error, because many clusters mutate pods in ways that no spec notices.
-            let severity = match (
-                need.protected_fields.is_empty(),
-                need.specs.is_empty() && !need.always_warns,
-            ) {
-                _ if need.only_explains => Severity::Info,
-                (true, _) => Severity::Error,
-                (false, false) => Severity::Warning,
-                (false, true) => Severity::Info,
+            // A requirement with `protected_fields` is unmet if admission control mutates those fields. That is an error
+            // only if specs are known to fail, because many clusters mutate pods in ways that no spec notices.
+            let severity = match need {
+                Need { only_explains: true, .. } => Severity::Info,
+                _ if need.protected_fields.is_empty() || !need.specs.is_empty() => Severity::Error,
+                Need { always_warns: true, .. } => Severity::Warning,
+                _ => Severity::Info,
             };
             let node_suffix = if unmet.nodes.is_empty() {
                 String::new()

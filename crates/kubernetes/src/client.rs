@@ -1,18 +1,18 @@
 //! The client of one API server.
 //!
-//! A [`Cluster`]'s requests pass through `connection`, `retry`, `session` (credentials), and `transport` (`proxy` and
-//! `tls`). `explain` converts failures into a [`ClusterError`].
+//! A [`Cluster`]'s requests pass through `connection`, `retry`, `session` (credentials), and `transport` (with `tls`).
+//! `explain` converts failures into a [`ClusterError`].
 
 mod bounded_file;
 pub(crate) mod cluster;
 mod connection;
 pub(crate) mod credentials;
+pub(crate) mod discovery;
 pub(crate) mod error;
 mod explain;
 pub(crate) mod json;
 pub mod kubeconfig;
 pub(crate) mod login;
-mod proxy;
 pub(crate) mod read;
 pub(crate) mod redact;
 mod retry;

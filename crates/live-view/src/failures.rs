@@ -328,6 +328,10 @@ impl<'a> Failures<'a> {
                 .then(|| Block::Details("Stack".to_owned(), failure.stack.clone())),
             );
         }
+        let seen = self.results.targets[target].evidence.abnormalities(&test.name, attempt);
+        blocks.extend(seen.into_iter().map(|line| {
+            Block::Paragraph(Role::Warn, Phrase::words("seen meanwhile: ").quote(line))
+        }));
         if !is_alone {
             return blocks;
         }

@@ -3,7 +3,7 @@
 //! secondary IP family (`second`), if any.
 
 use crate::fault::FaultKind;
-use crate::observation::{Check, CheckPath, NO_ANSWER, Observation, Observations, Outcome};
+use crate::observation::{Check, CheckPath, Hop, NO_ANSWER, Observation, Observations, Outcome};
 use crate::script::WRONG_ANSWER;
 use crate::state::{ContainerWaitReason, lacks_sandbox_image};
 
@@ -23,6 +23,7 @@ pub(crate) fn fault_kind(observations: &Observations, observed: &Observation) ->
         Check::Controller | Check::Endpoints => FaultKind::Controllers,
         Check::Start => start_fault(&observed.said),
         Check::Ready => FaultKind::Readiness,
+        Check::Exec if observed.last_hop == Some(Hop::Runtime) => FaultKind::WebSockets,
         Check::Exec if has_outcome(Check::Logs, Outcome::Failed) => FaultKind::KubeletAccess,
         // Logs work, so the kubelet is reachable. An exec that times out may then only mean that the node is busy.
         Check::Exec if observed.said == NO_ANSWER => return None,

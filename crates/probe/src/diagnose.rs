@@ -9,9 +9,10 @@ use crate::causes::{fault_kind, has_passed_from, root_cause};
 use crate::fault::{Fault, FaultKind};
 use crate::messages::{
     FaultLocation, abbreviated_list, advice_for_fault, blamed_node, checked_component,
-    describe_affected_specs, describe_consequence, describe_fault,
+    describe_affected_specs, describe_consequence, describe_fault, last_hop,
 };
-use crate::observation::{Check, IpFamily, Observation, Observations, Outcome};
+use crate::needs::{UnmetNeed, find_root};
+use crate::observation::{Check, Hop, IpFamily, Observation, Observations, Outcome};
 
 /// The result of one probe during a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +54,19 @@ pub fn diagnose(observations: &Observations) -> Vec<Fault> {
         .map(|((secondary_family, kind), failures)| {
             build_fault(observations, kind, secondary_family, failures)
         })
+        .map(|fault| trace_to_admission(fault, &observations.mutations))
         .collect()
+}
+
+/// Describes a fault as a consequence, if a change by admission is its root.
+fn trace_to_admission(mut fault: Fault, mutations: &[UnmetNeed]) -> Fault {
+    if let Some((need, unmet)) = find_root(mutations, &format!("{}: {}", fault.what, fault.proof)) {
+        let effect = std::mem::replace(&mut fault.what, need.fault_description.clone());
+        fault.follows.insert(0, effect);
+        fault.proof = format!("{}; {}", unmet.proof, fault.proof);
+        fault.advice = format!("{}; if that does not help, {}", need.advice, fault.advice);
+    }
+    fault
 }
 
 /// Builds the description of a fault for users: its symptom, evidence, consequences, affected specs, and advice.
@@ -110,7 +123,7 @@ fn build_fault(
         follows: consequences.collect(),
         follow_kinds: consequence_kinds,
         specs,
-        advice: advice_for_fault(kind).to_owned(),
+        advice: advice_for_fault(kind, last_hop(&failures.roots)).to_owned(),
         is_minor,
         nodes: location.nodes,
     }
@@ -136,6 +149,19 @@ fn describe_evidence(
     );
     let servers = format!("no answer from its server on {}", abbreviated_list(&unresponsive_nodes));
     let mut parts = vec![most_detailed.said.as_str()];
+    let other_request =
+        failures.iter().find(|failure| failure.path.check != most_detailed.path.check);
+    parts.extend(
+        other_request
+            .filter(|_| kind == FaultKind::KubeletAccess)
+            .map(|failure| failure.said.as_str()),
+    );
+    parts.dedup();
+    parts.extend(last_hop(failures).map(|hop| match hop {
+        Hop::ApiServer => "the last hop that answers is the API server",
+        Hop::Kubelet => "the last hop that answers is the kubelet, at /healthz",
+        Hop::Runtime => "with SPDY, the request gets through to the container runtime",
+    }));
     match kind {
         FaultKind::DnsResolver | FaultKind::DnsDomain => {
             let settings =

@@ -26,6 +26,8 @@ pub enum FaultKind {
     KubeletAccess,
     /// Commands cannot be run in pods.
     Exec,
+    /// Commands can be run in pods, but not over WebSockets.
+    WebSockets,
     /// Logs cannot be read.
     Logs,
     /// Pods on one node do not reach each other.
@@ -140,6 +142,7 @@ impl FaultKind {
             // A TLS handshake uses full-size packets.
             Self::LargePackets => &[WEBHOOKS, AGGREGATOR],
             Self::Udp => &[UDP],
+            Self::WebSockets => &[("WebSockets", &["over websockets"])],
             // Most API servers call webhooks at the addresses of their Services.
             Self::Services => &[SERVICES, GUESTBOOK, WEBHOOKS, AGGREGATOR],
             Self::NodePorts => &[NODE_PORTS],

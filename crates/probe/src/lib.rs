@@ -34,7 +34,7 @@ pub use diagnose::{ProbeDiagnosis, describe_inconclusive, describe_skipped, diag
 pub use fault::spec_needs_network;
 pub use fault::{Fault, FaultKind};
 pub use mode::Mode;
-pub use observation::{Check, CheckPath, IpFamily, Observation, Observations, Outcome};
+pub use observation::{Check, CheckPath, Hop, IpFamily, Observation, Observations, Outcome};
 pub use topology::{
     Dns, Node, ProbePodRole, ProbeTopology, Service, dns_domain, newest_agnhost_image, sample_nodes,
 };

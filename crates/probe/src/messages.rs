@@ -6,7 +6,7 @@ use std::fmt::Display;
 use multibeam_text::join_with_and;
 
 use crate::fault::FaultKind;
-use crate::observation::{Check, CheckPath, Observation, Observations};
+use crate::observation::{Check, CheckPath, Hop, Observation, Observations};
 use crate::script::WRONG_ANSWER;
 
 /// How many nodes, or pairs of nodes, a message lists before it says "and N more".
@@ -78,6 +78,11 @@ impl FaultLocation {
     }
 }
 
+/// The last hop that answers all of these requests, as far as that is known.
+pub(crate) fn last_hop(failures: &[&Observation]) -> Option<Hop> {
+    failures.iter().filter_map(|failure| failure.last_hop).min()
+}
+
 /// Describes the fault that is at the root of some failures.
 pub(crate) fn describe_fault(
     kind: FaultKind,
@@ -106,7 +111,14 @@ pub(crate) fn describe_fault(
         FaultKind::PodSandbox => format!("pods get no sandbox on {nodes}"),
         FaultKind::PodStart => format!("containers do not start on {nodes}"),
         FaultKind::Readiness => format!("the kubelet's probes do not reach pods on {nodes}"),
-        FaultKind::KubeletAccess => format!("the API server cannot reach the kubelet on {nodes}"),
+        FaultKind::KubeletAccess => match last_hop(failures) {
+            Some(Hop::ApiServer) => format!("the API server cannot reach the kubelet on {nodes}"),
+            Some(_) => format!("the kubelet answers, but logs and exec fail on {nodes}"),
+            None => format!("logs and exec fail on {nodes}"),
+        },
+        FaultKind::WebSockets => {
+            format!("WebSockets to pods are refused on {nodes}")
+        }
         FaultKind::Exec => format!("exec does not work on {nodes}"),
         FaultKind::Logs => format!("logs of pods cannot be read on {nodes}"),
         FaultKind::SameNode => format!("pods on the same node cannot reach each other on {nodes}"),
@@ -175,7 +187,7 @@ pub(crate) fn describe_affected_specs(kind: FaultKind, location: &FaultLocation)
 }
 
 /// Where the user should look for a kind of fault.
-pub(crate) fn advice_for_fault(kind: FaultKind) -> &'static str {
+pub(crate) fn advice_for_fault(kind: FaultKind, last_hop: Option<Hop>) -> &'static str {
     match kind {
         FaultKind::Admission => "repair or remove the webhook or policy that the API server names",
         FaultKind::Scheduler => {
@@ -195,6 +207,10 @@ pub(crate) fn advice_for_fault(kind: FaultKind) -> &'static str {
         }
         FaultKind::PodStart => "read the logs of the kubelet and the container runtime of the node",
         FaultKind::Readiness => "check the node's firewall and its routes to its own pods",
+        FaultKind::KubeletAccess if last_hop >= Some(Hop::Kubelet) => {
+            "start from the quoted answer, which is that of the kubelet, or of a proxy or webhook before it"
+        }
+        FaultKind::WebSockets => "check that proxies in front of the API server pass WebSockets",
         FaultKind::KubeletAccess => {
             "check port 10250 of the node, the kubelet's certificate, --kubelet-preferred-address-types, and konnectivity"
         }

@@ -200,6 +200,22 @@ impl Need {
     pub fn is_needed_by(&self, spec: &str) -> bool {
         !self.only_explains && self.specs.is_match(spec) && !self.exempt_specs.is_match(spec)
     }
+
+    /// Whether this fault is the root of what `text` describes, and so ranks above the fault that the text names.
+    /// `doctor`, the live view, and the summary all decide that here.
+    pub fn is_root_of(&self, text: &str) -> bool {
+        self.is_root_cause && self.symptom.is_match(text)
+    }
+}
+
+/// The first of these unmet needs that [is the root](Need::is_root_of) of what `text` describes.
+pub fn find_root<'a>(
+    unmet: impl IntoIterator<Item = &'a UnmetNeed>,
+    text: &str,
+) -> Option<(&'static Need, &'a UnmetNeed)> {
+    unmet
+        .into_iter()
+        .find_map(|unmet| Some((unmet.need().filter(|need| need.is_root_of(text))?, unmet)))
 }
 
 impl UnmetNeed {

@@ -4,6 +4,8 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::needs::UnmetNeed;
+
 /// The message for a request without a response.
 pub(crate) const NO_ANSWER: &str = "no answer";
 
@@ -117,6 +119,21 @@ pub struct Observation {
     /// The check's latest output or error message, on one line.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub said: String,
+    /// How far a failed request through the API server gets, if that is known.
+    #[serde(default, rename = "lastHop", skip_serializing_if = "Option::is_none")]
+    pub last_hop: Option<Hop>,
+}
+
+/// A station of a request for logs or exec, the nearest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Hop {
+    /// The API server answers, and gets no answer from the kubelet.
+    ApiServer,
+    /// The kubelet answers.
+    Kubelet,
+    /// The container's runtime accepts exec with SPDY, to which the suite falls back if a WebSocket is refused.
+    Runtime,
 }
 
 /// All results of a probe.
@@ -127,6 +144,9 @@ pub struct Observations {
     pub nodes: Vec<String>,
     /// The results. Checks whose prerequisites do not work are omitted.
     pub checks: Vec<Observation>,
+    /// How admission changes pods. This is only tried if the probe's pods do not start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mutations: Vec<UnmetNeed>,
 }
 
 impl Check {
@@ -164,8 +184,9 @@ impl Observations {
     /// The observations of a probe that could not start.
     pub fn not_started(reason: String) -> Self {
         let path = CheckPath::at(Check::Setup, "");
-        let checks = vec![Observation { path, outcome: Outcome::Skipped, said: reason }];
-        Self { nodes: Vec::new(), checks }
+        let checks =
+            vec![Observation { path, outcome: Outcome::Skipped, said: reason, last_hop: None }];
+        Self { checks, ..Self::default() }
     }
 
     /// The first observation of a check with this outcome whose path matches.

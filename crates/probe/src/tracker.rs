@@ -13,7 +13,8 @@ use serde_json::Value;
 
 use crate::diagnose::diagnose;
 use crate::fault::Fault;
-use crate::observation::{Check, CheckPath, NO_ANSWER, Observation, Observations, Outcome};
+use crate::needs::UnmetNeed;
+use crate::observation::{Check, CheckPath, Hop, NO_ANSWER, Observation, Observations, Outcome};
 use crate::pod::{PodStartState, readiness_failure_message, reason_and_message};
 use crate::script::{Command, CommandResult, build_script, parse_results};
 use crate::state::{json_items, status_condition};
@@ -54,12 +55,15 @@ pub struct CheckTracker {
     running: BTreeMap<usize, Pods>,
     /// The nodes whose pods are known to serve requests.
     serving: BTreeSet<String>,
+    /// See [`Observations::mutations`].
+    pub mutations: Vec<UnmetNeed>,
 }
 
 #[derive(Debug)]
 struct Entry {
     outcome: Outcome,
     message: String,
+    last_hop: Option<Hop>,
     /// For how long the check has failed.
     failing_for: Duration,
     /// Whether [`CheckTracker::tick`] adds to `failing_for`.
@@ -96,6 +100,7 @@ impl CheckTracker {
             entries,
             running,
             serving,
+            mutations: Vec::new(),
         }
     }
 
@@ -119,6 +124,12 @@ impl CheckTracker {
         self.set(path, Outcome::Open, message.unwrap_or(NO_ANSWER), true);
     }
 
+    /// Like [`Self::fail`], for a request through the API server that gets as far as `last_hop`.
+    pub fn fail_at_hop(&mut self, path: CheckPath, message: &str, last_hop: Option<Hop>) {
+        let entry = self.set(path, Outcome::Open, message, true);
+        entry.last_hop = last_hop.filter(|_| entry.outcome != Outcome::Passed);
+    }
+
     /// Updates a check's entry, unless the check has already passed. `Outcome::Open` means that it is still undecided.
     fn set(
         &mut self,
@@ -127,12 +138,23 @@ impl CheckTracker {
         message: &str,
         is_failing: bool,
     ) -> &mut Entry {
-        let new =
-            || Entry { outcome, message: String::new(), failing_for: Duration::ZERO, is_failing };
+        let new = || Entry {
+            outcome,
+            message: String::new(),
+            last_hop: None,
+            failing_for: Duration::ZERO,
+            is_failing,
+        };
         let entry = self.entries.entry(path).or_insert_with(new);
         if entry.outcome != Outcome::Passed {
             let message = shorten(&sanitize_line(message.trim()), MAX_MESSAGE_CHARS).into_owned();
-            *entry = Entry { outcome, message, failing_for: entry.failing_for, is_failing };
+            *entry = Entry {
+                outcome,
+                message,
+                last_hop: None,
+                failing_for: entry.failing_for,
+                is_failing,
+            };
         }
         entry
     }
@@ -355,10 +377,15 @@ impl CheckTracker {
         let observe = |path: CheckPath| Observation {
             outcome: self.outcome_with(&path, certainty),
             said: self.entries.get(&path).map(|entry| entry.message.clone()).unwrap_or_default(),
+            last_hop: self.entries.get(&path).and_then(|entry| entry.last_hop),
             path,
         };
         let nodes = self.topology.nodes.iter().map(|node| node.name.clone()).collect();
-        Observations { nodes, checks: paths.into_iter().map(observe).collect() }
+        Observations {
+            nodes,
+            checks: paths.into_iter().map(observe).collect(),
+            mutations: self.mutations.clone(),
+        }
     }
 }
 

@@ -11,8 +11,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use multibeam_evidence::NANOS_PER_SECOND;
-use multibeam_evidence::cause::FailureObservations;
+use multibeam_evidence::cause::{FailureObservations, list_abnormalities};
 use multibeam_evidence::record::{Evidence, FailedSpecEvidence, Incident};
+use multibeam_model::Timestamp;
 use multibeam_model::attachment::OmittedFiles;
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_text::{count, format_byte_size};
@@ -154,6 +155,13 @@ impl TargetEvidence {
             requirement_checks: &cluster.requirement_checks,
             suspected_faults: cluster.suspected_faults.as_ref(),
         })
+    }
+
+    /// What was abnormal during a failure that has no cause.
+    pub fn abnormalities(&self, name: &str, attempt: &Attempt) -> Vec<String> {
+        let observed = self.observations(name, attempt).filter(|_| attempt.cause.is_none());
+        let seen = attempt.failed_at.zip(observed);
+        seen.map(|(at, observed)| list_abnormalities(Timestamp(at), observed)).unwrap_or_default()
     }
 
     fn find(&self, name: &str, attempt: &Attempt) -> Option<&FailedSpecRecord> {

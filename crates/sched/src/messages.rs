@@ -70,6 +70,8 @@ pub enum Input {
         cluster: ClusterId,
         /// Whether the API server answers.
         ready: bool,
+        /// Why not; empty if that is not known.
+        detail: String,
     },
     /// A cluster can never serve a target, because it has the wrong version, for example.
     ClusterRefused {

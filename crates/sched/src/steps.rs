@@ -64,7 +64,18 @@ impl Run {
                 break;
             }
         }
-        if !self.is_over && self.targets.values().all(|target| target.ended.is_some()) {
+        // The end of the run would cut short the clean-up after its last spec.
+        let is_cleaning = self.cancelled.is_none()
+            && self
+                .clusters
+                .values()
+                .filter(|cluster| cluster.is_ready())
+                .flat_map(|cluster| cluster.cleanups.values())
+                .any(|job| job.assignee.is_some());
+        if !self.is_over
+            && !is_cleaning
+            && self.targets.values().all(|target| target.ended.is_some())
+        {
             self.is_over = true;
             let verdicts = self.targets.values().filter_map(|target| target.ended);
             let verdict = verdicts.max().unwrap_or(Verdict::Passed);

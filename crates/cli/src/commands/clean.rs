@@ -60,6 +60,13 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
         Exit::ENVIRONMENT
     } else if !args.dry_run && !cleanups.iter().all(ClusterCleanup::is_clean) {
         Exit::FAILED
+    } else if cleanups
+        .iter()
+        .flat_map(|cleanup| &cleanup.survey)
+        .flat_map(|survey| &survey.unseen)
+        .any(|error| !error.is_denied_by_policy())
+    {
+        Exit::INCOMPLETE
     } else {
         Exit::SUCCESS
     })

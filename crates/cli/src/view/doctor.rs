@@ -112,6 +112,7 @@ pub(crate) fn write_findings_text(
             Some(Severity::Error) => (Role::Bad, "not ready"),
             _ if diagnosis.is_starting() => (Role::Warn, "starting"),
             _ if diagnosis.is_inconclusive() => (Role::Warn, "inconclusive"),
+            Some(Severity::Warning) => (Role::Warn, "at risk"),
             _ => (Role::Good, "ready"),
         };
         let probed = cluster

@@ -1,6 +1,7 @@
 //! Attributes a spec's failure to a fault found by a probe: a set of test pods that check the cluster's networking,
 //! DNS, admission, and controllers.
 
+use multibeam_text::capitalize_first;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -79,9 +80,7 @@ pub(super) fn find_cause(
     let match_strength = |fault: &Fault| {
         let has_symptom =
             |kind: &FaultKind| kinds_with_symptom.contains(kind) && can_affect(*kind, spec);
-        let affects_spec_nodes = fault.nodes.is_empty()
-            || fault.kind == FaultKind::NodePorts
-            || spec.pods.iter().any(|pod| fault.nodes.contains(&pod.node));
+        let affects_spec_nodes = fault.kind == FaultKind::NodePorts || spec.is_within(&fault.nodes);
         if fault.is_minor || !affects_spec_nodes {
             None
         } else if has_symptom(&fault.kind)
@@ -108,8 +107,8 @@ pub(super) fn find_cause(
     };
     Some(ProvenCause {
         key: format!("{} {:?}", cluster.cluster, fault.kind),
-        title: capitalize(&fault.what),
-        advice: capitalize(&fault.advice) + ".",
+        title: capitalize_first(&fault.what),
+        advice: capitalize_first(&fault.advice) + ".",
         proof: format!(
             "probe of {} at {} UTC: {}{consequences}",
             cluster.cluster,
@@ -122,7 +121,7 @@ pub(super) fn find_cause(
 }
 
 /// The faults that a cluster had when a spec failed, each with the time of its probe.
-fn faults_at_failure(
+pub(super) fn faults_at_failure(
     probes: &[ProbeDiagnosis],
     spec_start: Timestamp,
     failed_at: Timestamp,
@@ -181,6 +180,7 @@ fn shows_non_network_effect(
             .any(|obstacle| obstacle.kind == ObstacleKind::NotReady && is_on_node(&obstacle.node))
     };
     match fault.kind {
+        FaultKind::WebSockets => message.contains("websocket"),
         FaultKind::Admission => REJECTING_POLICY.find(&fault.proof).is_some_and(|policy| {
             let blocking = spec.obstacles.iter().filter(|_| timed_out);
             let mut messages = blocking.map(|obstacle| obstacle.detail.as_str()).chain([message]);
@@ -226,9 +226,4 @@ fn shows_non_network_effect(
         FaultKind::Readiness => is_unready(),
         _ => fault.follow_kinds.contains(&FaultKind::Readiness) && is_unready(),
     }
-}
-
-pub(super) fn capitalize(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }

@@ -1,12 +1,13 @@
 //! Attributes a spec's failure to a requirement (a `Need`) that the cluster does not meet. A `Checkup` is the result of
 //! one round of requirement checks.
 
+use multibeam_text::capitalize_first;
 use std::cmp::Reverse;
 
 use multibeam_model::Timestamp;
 use multibeam_probe::needs::{Checkup, NEEDS, Need, UnmetNeed};
 
-use super::probe_faults::{MAX_PROBE_DELAY, capitalize, end_of_log, timestamp_from_millis};
+use super::probe_faults::{MAX_PROBE_DELAY, end_of_log, timestamp_from_millis};
 use super::{
     FailureObservations, MatchStrength, ProvenCause, ReportedFailure, TIMEOUT_MESSAGE,
     format_time_of_day,
@@ -38,11 +39,11 @@ pub(super) fn find_cause(
         Some(((Reverse(strength), row), unmet, source))
     });
     let ((_, row), unmet, source) = candidates.min_by_key(|(rank, ..)| *rank)?;
-    let title = capitalize(&NEEDS[row].fault_description);
+    let title = capitalize_first(&NEEDS[row].fault_description);
     Some(ProvenCause {
         key: title.clone(),
         title,
-        advice: capitalize(&NEEDS[row].advice) + ".",
+        advice: capitalize_first(&NEEDS[row].advice) + ".",
         is_probed: !source.is_empty() && !NEEDS[row].only_explains,
         proof: source + &unmet.proof,
         nodes: unmet.nodes.clone(),
@@ -56,9 +57,7 @@ fn match_strength(
     observed: FailureObservations<'_>,
 ) -> Option<MatchStrength> {
     let (spec, message) = (observed.spec, failure.message);
-    let affects_spec_nodes =
-        unmet.nodes.is_empty() || spec.pods.iter().any(|pod| unmet.nodes.contains(&pod.node));
-    if !affects_spec_nodes || requirement.exempt_specs.is_match(&spec.name) {
+    if !spec.is_within(&unmet.nodes) || requirement.exempt_specs.is_match(&spec.name) {
         return None;
     }
     let timed_out = TIMEOUT_MESSAGE.is_match(message);
@@ -97,7 +96,7 @@ fn match_strength(
 
 /// The requirements that were unmet when a spec failed, each with the time of its check. `requirement_checks` is sorted
 /// oldest first.
-fn unmet_at_failure(
+pub(super) fn unmet_at_failure(
     requirement_checks: &[Checkup],
     spec_start: Timestamp,
     failed_at: Timestamp,

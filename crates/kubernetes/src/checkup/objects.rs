@@ -28,16 +28,19 @@ const KINDS: [[&str; 3]; 14] = [
     ["apis/networking.k8s.io/v1", "networkpolicies", "NetworkPolicy"],
 ];
 
-/// Reads a namespace and the readable objects in it. Secrets are not redacted.
-pub async fn read_namespace_objects(cluster: &Cluster, namespace: &str) -> Vec<Value> {
+/// Reads a namespace and the objects in it, and says which kinds could not be listed. Secrets are not redacted.
+pub async fn read_namespace_objects(
+    cluster: &Cluster,
+    namespace: &str,
+) -> (Vec<Value>, Vec<&'static str>) {
     let list = |[group, plural, kind]: [&'static str; 3]| async move {
         let (path, mut objects) = (format!("/{group}/namespaces/{namespace}/{plural}"), Vec::new());
-        let _ =
+        let listed =
             read::list_untyped(cluster, &path, MAX_OBJECTS, |object| objects.push(object)).await;
         for object in objects.iter_mut().filter_map(Value::as_object_mut) {
             object.insert("kind".to_owned(), kind.into());
         }
-        objects
+        (objects, listed.is_err_and(|error| !error.is_not_found()).then_some(plural))
     };
     let path = format!("/api/v1/namespaces/{namespace}");
     let (namespace_object, lists) =
@@ -45,7 +48,14 @@ pub async fn read_namespace_objects(cluster: &Cluster, namespace: &str) -> Vec<V
     let namespace_object = namespace_object.ok().filter(|response| response.status == 200);
     let namespace_object =
         namespace_object.and_then(|response| serde_json::from_slice(&response.body).ok());
-    namespace_object.into_iter().chain(lists.into_iter().flatten()).collect()
+    let unread = lists.iter().filter_map(|(_, unread)| *unread).collect();
+    (
+        namespace_object
+            .into_iter()
+            .chain(lists.into_iter().flat_map(|(objects, _)| objects))
+            .collect(),
+        unread,
+    )
 }
 
 /// The RFC 3339 timestamp of `seconds` ago, by the API server's clock.

@@ -192,6 +192,12 @@ pub enum ClusterError {
 }
 
 impl ClusterError {
+    /// Whether the text of a 403 is the API server's own, about the user. It also passes on what a kubelet says about
+    /// the API server's credentials.
+    pub fn is_about_the_user(message: &str) -> bool {
+        message.contains(" is forbidden: ")
+    }
+
     /// Whether RBAC or an admission policy rejected the request. Policies may respond with 400, 403, or 422.
     pub fn is_denied_by_policy(&self) -> bool {
         matches!(self, Self::Forbidden { .. } | Self::Api { status: 400 | 422, .. })

@@ -24,7 +24,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(5);
 /// How long temporary problems are retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RetryBudget {
-    /// No retries: the caller needs the server's current state.
+    /// Retry only if the server throttles the request and says when to try again. The caller needs its current state.
     None,
     /// Retry only briefly, because a user is waiting or the caller has its own retry loop.
     Short,
@@ -46,6 +46,8 @@ pub(crate) type AttemptResult = Result<Response<Bytes>, SendError>;
 enum TransientFailure {
     /// The server did not get the request.
     NotDelivered,
+    /// The server has too many requests, and says when to try again.
+    Throttled,
     /// The server did not process the request, or sent `Retry-After`.
     Busy,
     /// The request may have taken effect.
@@ -58,6 +60,8 @@ pub(crate) struct RetryPolicy {
     started_at: Instant,
     /// How long to keep retrying if the server is reachable but busy.
     busy_limit: Duration,
+    /// How long to keep retrying at least if the server throttles the request, and says when to try again.
+    throttled_limit: Duration,
     /// How long to keep retrying after other transient failures.
     default_limit: Duration,
     tries: u32,
@@ -76,7 +80,15 @@ impl RetryPolicy {
             ExponentialBackoffMaker::new(MIN_BACKOFF, MAX_BACKOFF, 0.5, HasherRng::default())
                 .expect("the bounds are in order")
                 .make_backoff();
-        Self { started_at: Instant::now(), busy_limit, default_limit, tries: 0, backoff }
+        let throttled_limit = busy_limit.max(request_timeout / 3);
+        Self {
+            started_at: Instant::now(),
+            busy_limit,
+            throttled_limit,
+            default_limit,
+            tries: 0,
+            backoff,
+        }
     }
 
     /// Wraps the last result in [`RetriesExhausted`] if the request was retried.
@@ -107,8 +119,11 @@ impl Policy<Request<Bytes>, Response<Bytes>, SendError> for RetryPolicy {
     ) -> Option<Sleep> {
         self.tries += 1;
         let failure = classify_failure(outcome)?;
-        let limit =
-            if failure == TransientFailure::Busy { self.busy_limit } else { self.default_limit };
+        let limit = match failure {
+            TransientFailure::Throttled => self.throttled_limit,
+            TransientFailure::Busy => self.busy_limit,
+            _ => self.default_limit,
+        };
         let backoff_until = self.backoff.next_backoff().deadline();
         let requested_until =
             retry_after(outcome).map(|wait| Instant::now() + wait.min(MAX_RETRY_AFTER));
@@ -139,6 +154,9 @@ impl Policy<Request<Bytes>, Response<Bytes>, SendError> for RetryPolicy {
 fn classify_failure(outcome: &AttemptResult) -> Option<TransientFailure> {
     match outcome {
         Ok(response) => match response.status() {
+            StatusCode::TOO_MANY_REQUESTS if response.headers().contains_key(RETRY_AFTER) => {
+                Some(TransientFailure::Throttled)
+            }
             StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {
                 Some(TransientFailure::Busy)
             }
@@ -289,6 +307,8 @@ mod tests {
         let (_, count, _) =
             send_with_retries(Method::GET, RetryBudget::None, vec![answer(503, Some("0"))]).await;
         assert_eq!(count, 1);
+        let throttled = vec![answer(429, Some("1")), answer(200, None)];
+        assert_eq!(send_with_retries(Method::GET, RetryBudget::None, throttled).await.1, 2);
     }
 
     #[test]

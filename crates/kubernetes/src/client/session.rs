@@ -25,7 +25,6 @@ use super::error::{ClusterError, UnreachableReason};
 use super::explain::{ConnectionInfo, is_tls_error};
 use super::kubeconfig::{ClusterAccess, SelectedContext, private};
 use super::login::{self, CredentialReplacements};
-use super::proxy;
 use super::tls::{self, ServerTrust};
 use super::transport::{self, ConnectOptions, HttpClient};
 
@@ -436,7 +435,7 @@ async fn new_session(
     let http = transport::http_client(ConnectOptions {
         tls: tls::client_config(&trust, credentials.identity.as_ref()).map_err(unusable)?,
         server_name: cluster.tls_server_name.as_deref().filter(|name| !name.is_empty()),
-        proxy: proxy::select_proxy(cluster.proxy_url.as_deref(), &url)
+        proxy: multibeam_trust::proxy::select_proxy(cluster.proxy_url.as_deref(), &url)
             .map_err(|error| info.unreachable_error(UnreachableReason::Proxy(error.to_string())))?,
         connect_timeout: timeouts.connect,
     })

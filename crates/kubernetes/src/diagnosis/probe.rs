@@ -7,6 +7,7 @@
 mod checks;
 pub mod deadline;
 mod manifests;
+mod refusal;
 mod setup;
 
 use std::sync::{Mutex, OnceLock};

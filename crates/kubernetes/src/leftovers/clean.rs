@@ -36,7 +36,7 @@ pub struct Leftover {
 }
 
 /// The result of scanning a cluster for leftovers.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default)]
 pub struct LeftoverScan {
     /// The leftovers that can be removed.
     pub leftovers: Vec<Leftover>,
@@ -45,7 +45,7 @@ pub struct LeftoverScan {
     /// Runs that seem to be in progress, and may still need the leftovers.
     pub busy: Vec<String>,
     /// The errors for resources that could not be listed.
-    pub unseen: Vec<String>,
+    pub unseen: Vec<ClusterError>,
     /// The server's time.
     pub now: Timestamp,
 }
@@ -101,7 +101,7 @@ pub async fn scan_for_leftovers(
     let active_tools = with(PodActivity::Runs)
         .map(|(tool, namespace, _)| format!("{tool} in the namespace {namespace}"));
     scan.busy.splice(..0, lock_holder?.into_iter().chain(active_tools));
-    scan.unseen = list_errors.iter().map(ToString::to_string).collect();
+    scan.unseen = list_errors;
     Ok(scan)
 }
 

@@ -1,12 +1,16 @@
 //! Reads a cluster's component versions, system images, and kube-proxy mode, so that the test history can show what
 //! changed between runs.
 
+use multibeam_probe::state::json_items;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Pod;
+use kube::Api;
+use kube::api::ListParams;
 use multibeam_model::secrets::mask_text;
 use multibeam_text::shorten;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::client::{Cluster, RetryBudget, read};
 
@@ -33,10 +37,6 @@ const PROXY_MODE: &str = "kube-proxy mode";
 /// The names of kube-proxy's ConfigMap: that of kubeadm, and that of EKS.
 const PROXY_CONFIGS: [&str; 2] = ["kube-proxy", "kube-proxy-config"];
 
-/// The API path that lists kube-proxy's static pods, as on GKE and RKE2.
-const STATIC_PROXY_PODS_PATH: &str =
-    "/api/v1/namespaces/kube-system/pods?labelSelector=component%3Dkube-proxy&limit=20";
-
 /// A property's name and value, such as `kernel` and its version.
 type Fact = (&'static str, String);
 
@@ -48,7 +48,7 @@ pub async fn read_component_facts(cluster: &Cluster) -> BTreeMap<String, BTreeSe
         list(cluster, "/api/v1/nodes"),
         list(cluster, "/apis/apps/v1/daemonsets"),
         proxy_mode(cluster),
-        get(cluster, STATIC_PROXY_PODS_PATH),
+        static_proxy_pods(cluster),
     );
     let mut pairs = node_facts(&nodes);
     pairs.extend(
@@ -56,7 +56,7 @@ pub async fn read_component_facts(cluster: &Cluster) -> BTreeMap<String, BTreeSe
     );
     pairs.extend(daemon_sets.iter().flat_map(daemon_set_facts));
     let containers =
-        items(&static_proxy_pods["items"]).flat_map(|pod| items(&pod["spec"]["containers"]));
+        static_proxy_pods.iter().flat_map(|pod| json_items(&pod["spec"]["containers"]));
     pairs.extend(containers.filter_map(container_proxy_mode));
     // k3s embeds kube-proxy.
     pairs.extend(nodes.iter().filter_map(|node| {
@@ -95,6 +95,18 @@ async fn list(cluster: &Cluster, path: &str) -> Vec<Value> {
     if is_complete { objects } else { Vec::new() }
 }
 
+/// The static pods of kube-proxy, as on GKE and RKE2.
+async fn static_proxy_pods(cluster: &Cluster) -> Vec<Value> {
+    let api = Api::<Pod>::namespaced(cluster.connection.client(RetryBudget::Short), "kube-system");
+    let selector = ListParams::default().labels("component=kube-proxy");
+    let listing = read::list_mapped(cluster, "pods", &api, selector, |pod| json!(pod));
+    tokio::time::timeout(REQUEST_TIMEOUT, listing)
+        .await
+        .ok()
+        .and_then(Result::ok)
+        .unwrap_or_default()
+}
+
 fn node_facts(nodes: &[Value]) -> Vec<Fact> {
     let mut facts = Vec::new();
     for info in nodes.iter().map(|node| &node["status"]["nodeInfo"]) {
@@ -123,8 +135,10 @@ fn daemon_set_facts(set: &Value) -> Vec<Fact> {
         pod["priorityClassName"].as_str().is_some_and(|class| class.starts_with("system-"));
     let is_system = is_critical || namespace.starts_with("kube-") || namespace.ends_with("-system");
     let mut facts = Vec::new();
-    for container in
-        items(&pod["containers"]).chain(items(&pod["initContainers"])).filter(|_| is_system)
+    for container in json_items(&pod["containers"])
+        .iter()
+        .chain(json_items(&pod["initContainers"]))
+        .filter(|_| is_system)
     {
         facts.extend(container["image"].as_str().map(|image| ("system images", image.to_owned())));
         facts.extend(container_proxy_mode(container));
@@ -133,8 +147,9 @@ fn daemon_set_facts(set: &Value) -> Vec<Fact> {
 }
 
 fn container_proxy_mode(container: &Value) -> Option<Fact> {
-    items(&container["command"])
-        .chain(items(&container["args"]))
+    json_items(&container["command"])
+        .iter()
+        .chain(json_items(&container["args"]))
         .find_map(|arg| parse_proxy_mode_flag(arg.as_str()?))
 }
 
@@ -142,10 +157,6 @@ fn parse_proxy_mode_flag(arguments: &str) -> Option<Fact> {
     let mut words = arguments.split([' ', '\n', '"']);
     let mode = words.find_map(|word| word.trim_start_matches('-').strip_prefix("proxy-mode="))?;
     Some((PROXY_MODE, mode.to_owned()))
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
 }
 
 async fn proxy_mode(cluster: &Cluster) -> Option<String> {

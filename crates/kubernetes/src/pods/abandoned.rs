@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::objects::MANAGED_BY;
 use super::state::{WorkerPodState, worker_pod_state};
-use crate::client::{Cluster, ClusterError, RetryBudget};
+use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
 
 /// The annotation on pods whose workers are no longer needed.
 const ABANDONED_ANNOTATION: &str = "multibeam.dev/abandoned";
@@ -37,9 +37,10 @@ impl CurrentPod {
         let (key, value) = MANAGED_BY;
         let workers = ListParams::default().labels(&format!("{key}={value}"));
         let connection = &self.cluster.connection;
-        let workers =
-            connection.with_error_context("list the workers", self.pods().list(&workers)).await?;
-        if workers.iter().any(is_needed) {
+        let are_needed =
+            list_mapped(&self.cluster, "the workers", &self.pods(), workers, |pod| is_needed(&pod))
+                .await?;
+        if are_needed.contains(&true) {
             return Ok(false);
         }
         let namespaces: Api<Namespace> = Api::all(connection.client(RetryBudget::Full));

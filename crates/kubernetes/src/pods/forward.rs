@@ -8,7 +8,7 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
 use tokio::io::DuplexStream;
 
-use crate::client::{Cluster, ClusterError, RetryBudget};
+use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
 
 /// Forwards connections to the pods that match a label selector. Unlike `kubectl port-forward`, it chooses a pod anew
 /// for each connection.
@@ -74,14 +74,8 @@ impl ReplicaForwarder {
     }
 
     async fn list(&self) -> Result<Vec<Pod>, ClusterError> {
-        let operation = format!("list the pods in {}", self.namespace);
-        let api = self.api();
-        Ok(self
-            .cluster
-            .connection
-            .with_error_context(&operation, api.list(&self.labels))
-            .await?
-            .items)
+        let resource = format!("the pods in {}", self.namespace);
+        list_mapped(&self.cluster, &resource, &self.api(), self.labels.clone(), |pod| pod).await
     }
 
     /// A client without retries, because the next connection may choose a healthier pod.

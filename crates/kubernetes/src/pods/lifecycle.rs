@@ -19,7 +19,7 @@ use super::namespace;
 use super::nodes::nodes_to_avoid;
 use super::objects::{RUN_LABEL, RunNamespace, WORKER_PORT, WORKER_SERVICE_ACCOUNT, WorkerPod};
 use super::state::{WorkerPodState, WorkerPodSummary, worker_pod_state};
-use crate::client::{Cluster, ClusterError, RetryBudget, UnreachableReason, json};
+use crate::client::{Cluster, ClusterError, RetryBudget, UnreachableReason, json, list_mapped};
 use crate::diagnosis::doctor::load::NodeRequests;
 use crate::diagnosis::doctor::node::NodeView;
 
@@ -165,9 +165,10 @@ impl RunPods {
     pub async fn list_pods(&self) -> Result<Vec<WorkerPodSummary>, ClusterError> {
         let selector =
             ListParams::default().labels(&format!("{RUN_LABEL}={}", self.run_namespace.run));
-        let listed =
-            self.with_error_context("list the worker pods", self.api().list(&selector)).await?;
-        Ok(listed.iter().map(WorkerPodSummary::from_pod).collect())
+        list_mapped(&self.cluster, "the worker pods", &self.api(), selector, |pod| {
+            WorkerPodSummary::from_pod(&pod)
+        })
+        .await
     }
 
     /// Creates the pod of a worker, unless it exists, and returns its name. `generation` is 1 for the worker's first
@@ -184,8 +185,9 @@ impl RunPods {
         // any node.
         let nodes = Api::<Node>::all(self.client());
         let nodes =
-            self.with_error_context("list the nodes", nodes.list(&ListParams::default())).await;
-        let nodes = nodes.map(|list| list.items).unwrap_or_default();
+            list_mapped(&self.cluster, "the nodes", &nodes, ListParams::default(), |node| node)
+                .await
+                .unwrap_or_default();
         // Listing all pods is expensive, and free capacity matters only if some nodes are tainted.
         let has_taints =
             nodes.iter().any(|node| node.spec.as_ref().is_some_and(|spec| spec.taints.is_some()));

@@ -1,5 +1,6 @@
 //! Builds the manifests for worker pods: the namespace, the service account and its ClusterRoleBinding, and the pods.
 
+pub use crate::client::kubeconfig::account::SERVICE_ACCOUNT_DIR;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -16,9 +17,6 @@ pub(crate) const WORKER_SERVICE_ACCOUNT: &str = "multibeam-worker";
 
 /// The directory of a worker in its pod.
 pub const WORKER_DIR: &str = "/run/multibeam";
-
-/// Where Kubernetes puts the credentials of a service account.
-pub const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// The mount path of a worker's registry credentials.
 const PULL_SECRET_DIR: &str = "/run/multibeam-logins";

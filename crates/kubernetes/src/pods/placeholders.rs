@@ -16,6 +16,7 @@ use tokio::time::sleep;
 
 use super::namespace::restricted_pod_spec;
 use super::objects::MANAGED_BY;
+use crate::client::read::list_metadata;
 use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
 use crate::diagnosis::doctor::capacity::{ClusterActivity, PodAllowance};
 use crate::diagnosis::doctor::node::NodeView;
@@ -111,14 +112,8 @@ impl PlaceholderPods {
         )
         .await?;
         for namespace in namespaces.into_iter().flatten() {
-            let (pods, limit_one) = (self.api::<Pod>(&namespace), ListParams::default().limit(1));
-            while !cluster
-                .connection
-                .with_error_context("list pods", pods.list(&limit_one))
-                .await?
-                .items
-                .is_empty()
-            {
+            let pods = self.api::<Pod>(&namespace);
+            while !list_metadata(cluster, "pods", &pods).await?.is_empty() {
                 sleep(POLL_INTERVAL).await;
             }
         }

@@ -338,3 +338,42 @@ async fn objects_that_may_belong_to_users_are_listed_and_kept() {
         scan_cluster(&cluster).await.leftovers.iter().map(|leftover| leftover.name()).collect();
     assert_eq!(removable, ["pods-42", "secret-namespace-7", "multibeam-r1"]);
 }
+
+/// Serves a beta kind, a kind without verbs, and a dead API, in both formats of discovery.
+#[tokio::test]
+async fn every_served_kind_is_searched_whatever_extensions_are_installed() {
+    const RULES: &str = "/apis/resource.k8s.io/v1beta2/devicetaintrules";
+    for is_aggregated in [true, false] {
+        let server = FakeApiServer::start().await;
+        server.objects(|objects| put(objects, &format!("{RULES}/r"), "e2e.test", json!({})));
+        server.on(move |request, objects| {
+            let kind = |verbs: Value| json!({"resource": "devicetaintrules", "name": "devicetaintrules", "scope": "Cluster",
+                "responseKind": {"kind": "DeviceTaintRule"}, "kind": "DeviceTaintRule", "verbs": verbs});
+            let version = |name: &str, kinds: Value| json!({"version": name, "resources": kinds});
+            let groups = [
+                ("resource.k8s.io", vec![version("v1", Value::Null), version("v1beta2", json!([kind(json!(["list", "delete"]))]))]),
+                ("custom.metrics.k8s.io", vec![version("v1", json!([kind(Value::Null)]))]),
+                ("metrics.k8s.io", vec![json!({"version": "v1", "freshness": "Stale"})]),
+            ];
+            let listed = groups.clone().map(|(name, versions)| json!({"name": name, "metadata": {"name": name}, "versions": versions}));
+            let body = match request.path.as_str() {
+                "/apis" if is_aggregated => json!({"kind": "APIGroupDiscoveryList", "items": listed}),
+                "/apis" => json!({"kind": "APIGroupList", "groups": listed}),
+                "/apis/metrics.k8s.io/v1" => return Some(Reply::text(503, "service unavailable").retry_after("3600")),
+                RULES => json!({"items": [objects.all[&format!("{RULES}/r")]]}),
+                path => {
+                    let (group, version) = path.strip_prefix("/apis/")?.split_once('/')?;
+                    let (_, versions) = groups.into_iter().find(|(name, _)| *name == group)?;
+                    versions.into_iter().find(|entry| entry["version"] == version)?
+                }
+            };
+            Some(Reply::json(200, &body))
+        });
+        let scan = scan_cluster(&server.connect().await).await;
+        assert_eq!(
+            Vec::from_iter(scan.leftovers.iter().map(|leftover| leftover.name())),
+            ["DeviceTaintRule r"]
+        );
+        assert!(scan.unseen.is_empty());
+    }
+}

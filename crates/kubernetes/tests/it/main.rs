@@ -15,6 +15,7 @@ mod host;
 mod inspect;
 mod leftovers;
 mod limits;
+mod lists;
 mod pods;
 mod probe;
 mod pull;

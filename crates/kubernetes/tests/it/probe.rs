@@ -3,14 +3,17 @@
 use std::time::Duration;
 
 use http::Method;
+use multibeam_apiserver::ReceivedRequest;
 use multibeam_kubernetes::PullSecret;
 use multibeam_kubernetes::doctor::capacity::PodAllowance;
 use multibeam_kubernetes::probe::deadline::DeadlineExtension;
 use multibeam_kubernetes::probe::{ProbeSettings, probe, probe_with_limits};
+use multibeam_probe::Fault;
+use multibeam_probe::suspicion::Suspicions;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::fake_server::{FakeApiServer, FakeServerAccess, Reply};
+use crate::fake_server::{FakeApiServer, FakeServerAccess, Objects, Reply};
 
 const LONG_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -37,25 +40,37 @@ async fn cluster() -> FakeApiServer {
         let api = json!({"spec": {"clusterIPs": ["10.0.0.1"], "ports": [{"port": 443}]}});
         objects.put("/api/v1/namespaces/default/services/kubernetes", api);
     });
-    server.on(|request, objects| {
-        if request.method != Method::POST || !request.body["spec"]["nodeName"].is_string() {
-            return None;
-        }
-        let mut pod = request.body.clone();
-        let waiting = json!({"reason": "InvalidImageName", "message": "no such name"});
-        pod["status"] = json!({"containerStatuses": [{"state": {"waiting": waiting}}]});
-        objects
-            .put(&format!("{}/{}", request.path, request.body["metadata"]["name"].as_str()?), pod);
-        Some(Reply::json(201, &request.body))
-    });
+    server.on(|request, objects| create_pod(request, objects, &without_image()));
     server
+}
+
+fn without_image() -> Value {
+    json!({"containerStatuses": [{"state": {"waiting": {"reason": "InvalidImageName", "message": "no such name"}}}]})
+}
+
+/// Gives a new pod this status, if it names its node.
+fn create_pod(request: &ReceivedRequest, objects: &mut Objects, status: &Value) -> Option<Reply> {
+    if request.query == "dryRun=All" {
+        return Some(Reply::json(201, &request.body));
+    }
+    if request.method != Method::POST || !request.body["spec"]["nodeName"].is_string() {
+        return None;
+    }
+    let mut pod = request.body.clone();
+    pod["status"] = status.clone();
+    objects.put(&format!("{}/{}", request.path, request.body["metadata"]["name"].as_str()?), pod);
+    Some(Reply::json(201, &request.body))
 }
 
 fn request_bodies(server: &FakeApiServer, method: Method, path_suffix: &str) -> Vec<Value> {
     let all = server.log().into_iter();
-    all.filter(|request| request.method == method && request.path.ends_with(path_suffix))
-        .map(|request| request.body)
-        .collect()
+    all.filter(|request| {
+        request.method == method
+            && request.path.ends_with(path_suffix)
+            && !request.query.contains("dryRun")
+    })
+    .map(|request| request.body)
+    .collect()
 }
 
 #[tokio::test]
@@ -120,4 +135,74 @@ async fn a_probe_that_is_stopped_claims_nothing_and_leaves_nothing() {
     );
     assert_eq!(request_bodies(&server, Method::DELETE, "/pods").len(), 1);
     assert_eq!(outcome.namespace_remaining_after(LONG_TIMEOUT).await, None);
+}
+
+/// Probes until a fault with this text is suspected.
+async fn suspected_fault(server: &FakeApiServer, text: &str) -> Fault {
+    let (cluster, suspicions) = (server.connect().await, watch::Sender::<Suspicions>::default());
+    let extension = DeadlineExtension::new(suspicions.clone());
+    let mut latest = suspicions.subscribe();
+    let has_text = |fault: &Fault| format!("{} {}", fault.headline(), fault.proof).contains(text);
+    let settings = ProbeSettings { deadline: Duration::ZERO, ..settings(Duration::from_secs(2)) };
+    let found = async {
+        drop(latest.wait_for(|all| all.faults.iter().any(|one| has_text(&one.problem))).await)
+    };
+    let allowance = PodAllowance::default();
+    let _ = probe_with_limits(&cluster, &settings, &allowance, &extension, found).await;
+    suspicions.borrow().faults.iter().map(|one| one.problem.clone()).find(has_text).unwrap()
+}
+
+#[tokio::test]
+async fn a_change_by_admission_ranks_above_the_fault_that_it_causes() {
+    let server = cluster().await;
+    server.on(|request, objects| {
+        let mut request = request.clone();
+        if let Some(image) = request.body.pointer_mut("/spec/containers/0/image") {
+            *image = json!("No Name");
+        }
+        create_pod(&request, objects, &without_image())
+    });
+    let fault = suspected_fault(&server, "No Name").await;
+    assert_eq!(
+        fault.headline(),
+        "admission changes the images of pods, or when they are pulled; therefore also an image cannot be pulled on any node (a, b)"
+    );
+    assert!(fault.advice.contains("AlwaysPullImages"), "{fault:?}");
+}
+
+#[tokio::test]
+async fn a_refused_request_is_quoted_with_the_last_hop_that_answers() {
+    for (health, what, hop) in [
+        (Reply::text(200, "ok"), "the kubelet answers, but logs and exec fail", "is the kubelet"),
+        (
+            Reply::failure(502, "", "dial tcp: refused"),
+            "the API server cannot reach the kubelet",
+            "is the API server",
+        ),
+        (
+            Reply::failure(403, "Forbidden", "nodes is forbidden: User me"),
+            "logs and exec fail",
+            "not found",
+        ),
+    ] {
+        let server = cluster().await;
+        server.on(move |request, objects| match request.path.rsplit('/').next()? {
+            "healthz" => Some(health.clone()),
+            "log" => Some(Reply::text(405, "Debug endpoints are disabled.")),
+            _ => {
+                let running = json!({"phase": "Running", "podIPs": [{"ip": "10.1.0.1"}], "podIP": "10.1.0.1",
+                    "conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [{"state": {"running": {}}}]});
+                create_pod(request, objects, &running)
+            }
+        });
+        let fault = suspected_fault(&server, &format!("{what} on any node")).await;
+        assert!(fault.what.starts_with(what), "{fault:?}");
+        for part in [
+            "reading a log gives status 405: Debug endpoints are disabled.",
+            "exec gives status 404",
+            hop,
+        ] {
+            assert!(fault.proof.contains(part), "{part}: {fault:?}");
+        }
+    }
 }

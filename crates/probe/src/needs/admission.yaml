@@ -46,7 +46,7 @@
   fields: \.(image|imagePullPolicy)$
   fault: admission changes the images of pods, or when they are pulled
   advice: exempt namespaces with the label `e2e-framework`, or turn the admission plugin AlwaysPullImages off
-  symptom: (?i)cannot pull|(wrong|expected|unexpected) (container )?image|image .{0,100}(to equal|expected)
+  symptom: (?i)cannot pull|cannot be pulled|(wrong|expected|unexpected) (container )?image|image .{0,100}(to equal|expected)
   is-root: true
 - id: changed-placement
   fields: ^spec\.(nodeSelector|affinity|schedulerName|schedulingGates|topologySpreadConstraints|runtimeClassName)\b

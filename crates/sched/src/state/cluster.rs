@@ -15,6 +15,8 @@ pub(crate) struct Cluster {
     pub(crate) name: String,
     /// When the cluster's API server stopped answering; `None` while it answers.
     pub(crate) unready_since: Option<Moment>,
+    /// What a worker has last said about why the cluster cannot be used.
+    pub(crate) unready_reason: String,
     /// The disruptive attempt during which the API server became unready.
     pub(crate) disrupted_by: Option<AttemptId>,
     /// The cluster did not answer for too long, and is not used again in this run.

@@ -96,12 +96,13 @@ impl Run {
         }
         let lost: Vec<AttemptId> =
             process.running_attempts().iter().map(|run| run.attempt).collect();
-        // A spec that failed and then hung has a result, so it is not in `lost`. It still could not finish its
-        // clean-up.
-        let has_hung =
-            process.stop_order().is_some_and(|state| matches!(state.reason, StopReason::Hung(_)));
-        let has_leftovers = process.has_leftovers || has_hung && process.last_group_failed;
-        if has_crashed || !lost.is_empty() || has_leftovers && !complete {
+        // A spec that was interrupted for its time limit has a result, so it is not in `lost`. Its own clean-up may have
+        // failed with it, even if the suite has then ended in order.
+        let has_timed_out = process.last_group_failed
+            && process.stop_order().map_or(process.was_interrupted, |order| {
+                matches!(order.reason, StopReason::Hung(_))
+            });
+        if has_crashed || has_timed_out || !lost.is_empty() || process.has_leftovers && !complete {
             self.schedule_cleanup(id, cluster, &lost, Some(process.worker));
         }
     }

@@ -85,7 +85,7 @@ impl Run {
                     target.worsen_verdict(verdict);
                 }
             }
-            Input::ClusterReady { cluster, ready } => {
+            Input::ClusterReady { cluster, ready, detail } => {
                 let (now, disruptive_attempt) = (self.now, self.disruptive_attempt(cluster));
                 if let Some(cluster) = self.clusters.get_mut(&cluster) {
                     if ready || cluster.is_ready() {
@@ -93,6 +93,9 @@ impl Run {
                     }
                     let since = cluster.unready_since.unwrap_or(now);
                     cluster.unready_since = (!ready).then_some(since);
+                    if !detail.is_empty() {
+                        cluster.unready_reason = detail;
+                    }
                 }
             }
             Input::ClusterRefused { target, cluster, reason } => {

@@ -61,6 +61,8 @@ impl Run {
                 self.start_attempt(id, attempt);
             }
             ProcessEvent::SpecDone { attempt, spec, state, message, .. } => {
+                process.was_interrupted |= state == SpecState::Interrupted;
+
                 self.start_attempt(id, attempt);
                 if let Some(tallies) = self.tallies_mut(attempt.target) {
                     tallies.note_state(attempt, spec, state);

@@ -97,7 +97,10 @@ impl Run {
                 Some(Exclusion::Skipped(reason)) => skip_reasons.push(describe(reason)),
                 Some(Exclusion::Refused(reason)) => other_reasons.push(describe(reason)),
                 None if cluster.given_up => {
-                    other_reasons.push(describe("its API server was unavailable"))
+                    other_reasons.push(describe(match cluster.unready_reason.as_str() {
+                        "" => "its API server was unavailable",
+                        reason => reason,
+                    }))
                 }
                 None => return None,
             }

@@ -141,7 +141,7 @@ impl Run {
                 cluster.given_up = true;
                 cluster.cleanups.clear();
                 let (name, secs) = (&cluster.name, limit.as_secs());
-                let reason = format!("the API server of {name} was unavailable for {secs} s");
+                let reason = format!("{name} could not be used for {secs} s");
                 self.outputs.push(Output::Event(EventKind::ClusterGivenUp { cluster: id, reason }));
             }
         }

@@ -141,7 +141,7 @@ fn rig_with_disruptive_group() -> Rig {
 #[test]
 fn an_outage_counts_only_from_the_end_of_a_disruptive_group() {
     let mut rig = rig_with_disruptive_group();
-    rig.send(Input::ClusterReady { cluster: ClusterId(0), ready: false });
+    rig.send(Input::ClusterReady { cluster: ClusterId(0), ready: false, detail: String::new() });
     rig.wait(800);
     assert_eq!(rig.take_outputs(), [""; 0]);
     rig.sealed("s1p1", "g0#1");

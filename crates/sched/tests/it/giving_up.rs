@@ -13,7 +13,7 @@ fn an_unready_cluster_gets_nothing_and_is_given_up() {
     rig.plan(0, vec![parallel(0, 5), parallel(1, 5)]);
     rig.clear_outputs();
     let cluster = ClusterId(0);
-    rig.send(Input::ClusterReady { cluster, ready: false });
+    rig.send(Input::ClusterReady { cluster, ready: false, detail: String::new() });
     rig.request_group("s1p1");
     rig.expect_outputs([]);
     rig.worker("b", 1, 1);
@@ -24,7 +24,7 @@ fn an_unready_cluster_gets_nothing_and_is_given_up() {
     rig.expect_outputs(["given up c0", "stop s1p1 Kill"]);
     rig.died("s1p1");
     rig.expect_outputs(["close s1"]);
-    rig.send(Input::ClusterReady { cluster, ready: true });
+    rig.send(Input::ClusterReady { cluster, ready: true, detail: String::new() });
     rig.expect_outputs([]);
 }
 

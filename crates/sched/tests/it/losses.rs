@@ -69,7 +69,9 @@ fn a_group_that_ends_its_process_twice_is_given_up() {
     rig.sealed("s1p1", "g1#1");
     rig.expect_outputs(["no more s1p1", "serial s1p1 []"]);
     rig.ended("s1p1");
-    rig.expect_outputs(["close s1", "end t0 incomplete", "end of run incomplete"]);
+    rig.expect_outputs(["close s1", "end t0 incomplete"]); // The run waits for the clean-up.
+    rig.send(Input::CleanedUp { process: crate::rig::process("s1p2.2") });
+    rig.expect_outputs(["end of run incomplete"]);
 }
 
 /// Otherwise the next attempt would find the resources that the lost one created.

@@ -158,6 +158,26 @@ fn a_spec_that_hangs_after_its_failure_is_cleaned_up_after() {
 }
 
 #[test]
+fn a_spec_that_reaches_its_time_limit_is_cleaned_up_after_even_if_its_suite_ends_in_order() {
+    let mut rig = with_a_time_limit();
+    rig.wait(60);
+    rig.send_event(
+        "s1p1",
+        ProcessEvent::Sealed { attempt: crate::rig::attempt("g0#1"), failed: true },
+    );
+    rig.clear_outputs();
+    rig.send_event(
+        "s1p1",
+        ProcessEvent::Ended {
+            end: multibeam_model::outcome::ProcessEnd::Exit(1),
+            complete: true,
+            last_output: String::new(),
+        },
+    );
+    assert!(rig.take_outputs().iter().any(|order| order == "clean up s1p1"));
+}
+
+#[test]
 fn a_hung_spec_counts_as_started_whatever_its_process_reports() {
     let mut rig = with_a_time_limit();
     rig.wait(60);

@@ -31,8 +31,8 @@ pub(super) struct LoadGauge {
 
 #[derive(Debug, Default)]
 struct GaugeState {
-    /// The resource requests of the pods that existed before the run.
-    requested: NodeRequests,
+    /// The resource requests of the pods that existed before the run, or when they could first be read.
+    requested: Option<NodeRequests>,
     nodes: NodeSnapshot,
     /// The free capacity of the nodes. `None` until a node is usable.
     free_capacity: Option<Capacity>,
@@ -69,10 +69,7 @@ impl LoadGauge {
 
     /// Takes the first reading for a run.
     pub(super) async fn start_run(&self, cluster: Option<&Cluster>) {
-        let requested =
-            async { timeout(REQUEST_TIMEOUT, NodeRequests::read(cluster?)).await.ok()?.ok() };
-        let requested = requested.await.unwrap_or_default();
-        *self.state.lock().await = GaugeState { requested, ..GaugeState::default() };
+        *self.state.lock().await = GaugeState::default();
         self.take_reading(cluster, 0).await;
     }
 
@@ -124,13 +121,20 @@ impl GaugeState {
         if is_starting || self.nodes_read_at.is_none_or(|at| at.elapsed() >= NODE_REFRESH_INTERVAL)
         {
             self.nodes_read_at = Some(Instant::now());
+            if self.requested.is_none() {
+                self.requested = timeout(REQUEST_TIMEOUT, NodeRequests::read(cluster))
+                    .await
+                    .ok()
+                    .and_then(Result::ok);
+            }
             if let Ok(Ok(nodes)) = timeout(REQUEST_TIMEOUT, NodeSnapshot::read(cluster)).await {
                 self.nodes = nodes;
             }
         }
         // If no node is usable any more, keep the previous capacity. `None` would lift the limit, and let concurrency
         // rise.
-        self.free_capacity = self.requested.free_capacity_on(&self.nodes).or(self.free_capacity);
+        self.free_capacity =
+            self.nodes.free_capacity(self.requested.as_ref()).or(self.free_capacity);
         // Time two requests that show different kinds of overload: the readiness check reaches etcd, and the pod query
         // waits in the API server's queues as the specs' requests do.
         let sent_at = Instant::now();
@@ -144,7 +148,8 @@ impl GaugeState {
         }
         load.api_delay =
             self.api_delay.push(latency.saturating_sub(self.min_latency.unwrap_or_default()));
-        load.pod_wait = self.pod_wait.push(wait.unwrap_or_default());
+        // Without a new reading, the last one fades.
+        load.pod_wait = self.pod_wait.push(wait.unwrap_or(load.pod_wait / 2));
     }
 }
 

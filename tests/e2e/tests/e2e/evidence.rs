@@ -83,6 +83,11 @@ fn slow_a_failure_has_the_objects_and_logs_of_its_own_namespace_without_secrets(
     scratch.write("gate.parallel", "");
     let output = program.wait().expect(1);
     assert!(!output.stdout.contains("less evidence"), "{}", output.stdout);
+    assert!(
+        output.stdout.contains("seen meanwhile: node west-1 was not ready (silent)"),
+        "{}",
+        output.stdout
+    );
 
     let results = scratch.results();
     let entries = std::fs::read_dir(results.target_dir("t").join("evidence")).unwrap();

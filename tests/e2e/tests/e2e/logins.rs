@@ -241,6 +241,13 @@ fn a_run_that_gives_up_on_a_login_can_be_resumed() {
     assert!(
         output.stdout.contains(ADVICE) && (output.stdout + &output.stderr).contains("--resume")
     );
+    // A spec that has only met the refusal is lost, and the reason is the login.
+    let target = suite.results().target("t");
+    assert_eq!(suite.results().report("t").count("failed"), 0);
+    assert!(
+        target["cause"].as_str().unwrap().contains("does not accept the credentials"),
+        "{target}"
+    );
     cluster.server.kubeconfig("{token: sesame-new}");
     suite.output("run --resume", 0);
     assert_eq!(suite.results().report("t").count("passed"), 6);

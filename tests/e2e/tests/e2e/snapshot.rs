@@ -103,9 +103,11 @@ fn a_snapshot_has_no_secrets_and_names_what_it_lacks() {
     let requested = second(text("hosts/open/journal.txt").rsplit_once("sinceTime=").unwrap().1);
     let [since, taken] = ["since", "taken"].map(|key| second(index[key].as_str().unwrap()));
     assert!(since <= requested && requested < taken, "{requested}: {index}");
-    let missing = Vec::from_iter(
+    let mut missing = Vec::from_iter(
         index["missing"].as_array().unwrap().iter().map(|entry| entry["what"].as_str().unwrap()),
     );
+    let dead_apis = missing.extract_if(.., |what| *what == "the objects of metrics.k8s.io").count();
+    assert_eq!(dead_apis, usize::from(std::env::var_os("MULTIBEAM_TEST_AWKWARD_API").is_some()));
     let leases = "resources/ns/../../../out/coordination.k8s.io_v1_leases.json";
     assert_eq!(missing, [leases, "the journals of closed", "widgets of vendor.example/v1"]);
     assert!(output.stderr.contains("it lacks widgets") && !scratch.path().join("out").exists());

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a part of test programs: they may panic")]
 
+mod awkward;
 mod objects;
 mod pods;
 mod proxy;
@@ -35,6 +36,7 @@ use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_rustls::TlsAcceptor;
 
+use awkward::Awkward;
 pub use objects::Objects;
 use pods::Kubelet;
 pub use proxy::{Proxy, ProxyProtocol};
@@ -125,6 +127,7 @@ struct State {
     objects: Objects,
     hook: Hook,
     log: Vec<ReceivedRequest>,
+    awkward: Option<Awkward>,
     /// Runs pods, if enabled.
     kubelet: Option<Kubelet>,
     /// Breaks the connections to pods when it changes.
@@ -201,11 +204,16 @@ impl FakeApiServer {
             params.not_after = rcgen::date_time_ymd(2020, 1, 1);
         }
         let certificate = params.signed_by(&key, &ca).unwrap();
-        let config = rustls::ServerConfig::builder();
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let config = rustls::ServerConfig::builder_with_provider(Arc::clone(&provider))
+            .with_safe_default_protocol_versions()
+            .unwrap();
         let config = if options.verify_clients {
             let mut roots = RootCertStore::empty();
             roots.add(ca.der().clone()).unwrap();
-            let verifier = WebPkiClientVerifier::builder(Arc::new(roots)).build().unwrap();
+            let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
+                .build()
+                .unwrap();
             config.with_client_cert_verifier(verifier)
         } else {
             config.with_no_client_auth()
@@ -224,6 +232,7 @@ impl FakeApiServer {
             objects: Objects::default(),
             hook: Box::new(|_, _| None),
             log: Vec::new(),
+            awkward: std::env::var_os(awkward::VARIABLE).map(|_| Awkward::default()),
             kubelet: None,
             cut: watch::Sender::new(0),
             breaks: VecDeque::new(),
@@ -239,6 +248,11 @@ impl FakeApiServer {
         hook: impl FnMut(&ReceivedRequest, &mut Objects) -> Option<Reply> + Send + 'static,
     ) {
         self.state.lock().unwrap().hook = Box::new(hook);
+    }
+
+    /// Turns the awkward mode on or off, whatever the environment says.
+    pub fn set_awkward(&self, is_awkward: bool) {
+        self.state.lock().unwrap().awkward = is_awkward.then(Awkward::default);
     }
 
     /// Gives access to the objects.
@@ -392,9 +406,10 @@ async fn handle_request(
     let reply = {
         let mut state = state.lock().unwrap();
         state.log.push(received.clone());
-        let State { objects, hook, kubelet, .. } = &mut *state;
+        let State { objects, hook, kubelet, awkward, .. } = &mut *state;
         hook(&received, objects)
             .or_else(|| kubelet.as_mut()?.answer(&received, objects))
+            .or_else(|| Some(awkward.as_mut()?.answer(&received, objects)))
             .unwrap_or_else(|| objects.answer(&received))
     };
     tokio::time::sleep(reply.delay).await;

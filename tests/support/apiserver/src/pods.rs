@@ -352,9 +352,8 @@ impl Pod {
 
     /// Truncates a command's output if `cut_long_outputs` has asked for that.
     pub(crate) fn maybe_truncate<'a>(&self, output: &'a [u8]) -> &'a [u8] {
-        let take = || {
-            self.cuts.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1))
-        };
+        let take =
+            || self.cuts.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
         output.get(..1 << 20).filter(|_| take().is_ok()).unwrap_or(output)
     }
 

@@ -228,7 +228,7 @@ impl<'a> Details<'a> {
             @if !omitted.is_empty() { p.cut { (count(omitted.len(), "later failure")) " left out; " (escape_unprintable(&rest)) } }
             (overview)
             @if let Some(found) = target.evidence.for_attempt(&test.name, attempt) {
-                (evidence::render_evidence(found, target.evidence.observations(&test.name, attempt), &json.dir, max_bytes))
+                (evidence::render_evidence(found, target.evidence.observations(&test.name, attempt), target.evidence.abnormalities(&test.name, attempt), &json.dir, max_bytes))
             }
             @if let Some(text) = &attempt.text {
                 (render_entries(text, max_bytes, &rest))

@@ -15,6 +15,7 @@ const MAX_LINES: usize = 8;
 pub(super) fn render_evidence(
     FailureEvidence { folder: evidence_dir, spec, cluster }: FailureEvidence<'_>,
     observations: Option<FailureObservations<'_>>,
+    abnormalities: Vec<String>,
     target_dir: &str,
     max_bytes: usize,
 ) -> Markup {
@@ -42,6 +43,7 @@ pub(super) fn render_evidence(
         @for file in files { a.file href=(relative_url(&format!("{target_dir}/{evidence_dir}/{file}"))) { (escape_unprintable(file)) } " " }
     };
     definition_list(&[
+        ("Seen meanwhile", render_lines(abnormalities)),
         ("Blocked", render_lines(spec.obstacles.iter().map(Obstacle::text).collect())),
         (
             "Objects",

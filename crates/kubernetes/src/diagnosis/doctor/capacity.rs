@@ -39,9 +39,14 @@ pub enum ClusterActivity {
     Idle,
 }
 
-/// How many pods each node may get. A node that is not listed has no limit.
+/// How many pods each node may get.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct PodAllowance(BTreeMap<String, u32>);
+pub struct PodAllowance {
+    /// A node that is not listed has no limit, unless `is_withheld`.
+    nodes: BTreeMap<String, u32>,
+    /// Whether no node may get a pod, because specs run and the free capacity is unknown.
+    is_withheld: bool,
+}
 
 /// The pod allowances of a probe's two parts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,52 +60,57 @@ pub struct ProbeCapacity {
 }
 
 impl PodAllowance {
-    /// Computes the allowance of each usable node. While specs run, it is zero if pods cannot be listed or a shared
+    /// Computes the allowance of each usable node. While specs run, it is zero if the cluster cannot be read or a shared
     /// quota exists.
     pub async fn read(cluster: &Cluster, activity: ClusterActivity) -> Self {
-        let mut has_shared_quota = false;
-        let quotas = async {
-            if activity == ClusterActivity::SpecsRunning {
-                let _ =
-                    read::list_untyped(cluster, SHARED_QUOTAS_PATH, 1, |_| has_shared_quota = true)
-                        .await;
-            }
+        let are_specs_running = activity == ClusterActivity::SpecsRunning;
+        let may_have_shared_quota = async {
+            let mut has_quota = false;
+            are_specs_running
+                && match read::list_untyped(cluster, SHARED_QUOTAS_PATH, 1, |_| has_quota = true)
+                    .await
+                {
+                    Ok(_) => has_quota,
+                    Err(error) => !error.is_not_found() && !error.is_denied_by_policy(),
+                }
         };
         let nodes = read::list_all(cluster, "nodes", RetryBudget::Short, NodeView::from_node);
         let pods = read::list_all(cluster, "pods", RetryBudget::Short, PodView::new);
-        let (nodes, pods, ()) = join3(nodes, pods, quotas).await;
-        let is_capacity_unknown =
-            activity == ClusterActivity::SpecsRunning && (has_shared_quota || pods.is_err());
-        let (nodes, requested) =
-            (nodes.unwrap_or_default(), NodeRequests::from_pods(pods.unwrap_or_default()));
+        let (Ok(nodes), Ok(pods), false) = join3(nodes, pods, may_have_shared_quota).await else {
+            return Self { nodes: BTreeMap::new(), is_withheld: are_specs_running };
+        };
+        let requested = NodeRequests::from_pods(pods);
         let usable = nodes.iter().filter(|node| node.is_usable() && node.os != "windows");
         let limits = usable.filter_map(|node| {
-            let free = requested.free_pod_capacity(node)?;
-            Some((
-                node.name.clone(),
-                if is_capacity_unknown { 0 } else { allowance(free, activity) },
-            ))
+            Some((node.name.clone(), allowance(requested.free_pod_capacity(node)?, activity)))
         });
-        Self(limits.collect())
+        Self { nodes: limits.collect(), is_withheld: false }
+    }
+
+    fn of_unlisted_nodes(&self) -> u32 {
+        if self.is_withheld { 0 } else { u32::MAX }
     }
 
     /// How many pods a node may get.
     pub(crate) fn for_node(&self, node: &str) -> u32 {
-        self.0.get(node).copied().unwrap_or(u32::MAX)
+        self.nodes.get(node).copied().unwrap_or(self.of_unlisted_nodes())
     }
 
     /// The smallest allowance of any node.
     pub(crate) fn min_per_node(&self) -> u32 {
-        self.0.values().copied().min().unwrap_or(u32::MAX)
+        self.nodes.values().copied().min().unwrap_or(self.of_unlisted_nodes())
     }
 
     /// Whether no node may get a pod.
     pub fn is_zero(&self) -> bool {
-        self.0.values().max() == Some(&0)
+        self.is_withheld || self.nodes.values().max() == Some(&0)
     }
 
     fn map(&self, change: impl Fn(u32) -> u32) -> Self {
-        Self(self.0.iter().map(|(node, limit)| (node.clone(), change(*limit))).collect())
+        Self {
+            nodes: self.nodes.iter().map(|(node, limit)| (node.clone(), change(*limit))).collect(),
+            ..*self
+        }
     }
 }
 
@@ -122,9 +132,10 @@ impl ProbeCapacity {
 
     fn divide(limits: &PodAllowance) -> Self {
         let count_nodes_with_room =
-            |checkup| limits.0.values().filter(|free| **free >= NETWORK_PODS + checkup).count();
-        let is_scarce = count_nodes_with_room(CHECKUP_PODS) < limits.0.len().min(2)
-            || count_nodes_with_room(FIRST_NODE_CHECKUP_PODS) < limits.0.len().min(1);
+            |checkup| limits.nodes.values().filter(|free| **free >= NETWORK_PODS + checkup).count();
+        let is_scarce = limits.is_withheld
+            || count_nodes_with_room(CHECKUP_PODS) < limits.nodes.len().min(2)
+            || count_nodes_with_room(FIRST_NODE_CHECKUP_PODS) < limits.nodes.len().min(1);
         let network = limits.map(|free| if free < NETWORK_PODS { 0 } else { NETWORK_PODS });
         // If capacity is scarce, the checkup starts only after the network probe's pods are deleted.
         let checkup =
@@ -135,7 +146,7 @@ impl ProbeCapacity {
     /// Estimates the peak number of pods that the probe runs at once. Counts at most three nodes.
     pub fn peak_pod_count(&self) -> u32 {
         let sum = |limits: &PodAllowance, max_per_node: u32| -> u32 {
-            limits.0.values().take(3).map(|free| max_per_node.min(*free)).sum()
+            limits.nodes.values().take(3).map(|free| max_per_node.min(*free)).sum()
         };
         let (network, checkup) =
             (sum(&self.network, NETWORK_PODS), sum(&self.checkup, FIRST_NODE_CHECKUP_PODS));
@@ -159,9 +170,9 @@ mod tests {
     /// Returns the first node's network and checkup allowances, and whether capacity is scarce.
     fn first_node_limits(free: &[u32], activity: ClusterActivity) -> (u32, u32, bool) {
         let nodes = free.iter().enumerate();
-        let limits = PodAllowance(
-            nodes.map(|(node, free)| (node.to_string(), allowance(*free, activity))).collect(),
-        );
+        let nodes =
+            nodes.map(|(node, free)| (node.to_string(), allowance(*free, activity))).collect();
+        let limits = PodAllowance { nodes, is_withheld: false };
         let capacity = ProbeCapacity::divide(&limits);
         (capacity.network.for_node("0"), capacity.checkup.for_node("0"), capacity.is_scarce)
     }

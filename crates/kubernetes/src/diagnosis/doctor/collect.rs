@@ -158,6 +158,9 @@ pub(super) async fn read_cluster(
             leftover_scan.leftovers.iter().filter(|leftover| !leftover.is_terminating);
         observed.leftovers = not_terminating.map(Leftover::name).collect();
         observed.active_runs = leftover_scan.busy;
+        for error in leftover_scan.unseen {
+            observed.ok_or_record::<()>("leftovers", Err(error));
+        }
     }
 
     let backends = observed

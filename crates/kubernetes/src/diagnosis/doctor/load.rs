@@ -27,6 +27,9 @@ const MIN_PENDING_PODS: usize = 3;
 /// Older pending pods are assumed to be pending on purpose, and are ignored.
 const MAX_PENDING_AGE: Duration = Duration::from_secs(120);
 
+/// How much CPU counts as free if the requests of pods are unknown.
+const MILLICORES_UNDER_UNKNOWN_LOAD: u32 = 2_000;
+
 /// The CPUs that minikube gives a node by default.
 const MINIKUBE_CPUS: f64 = 2.0;
 
@@ -58,6 +61,16 @@ impl NodeSnapshot {
     pub fn shared_host(&self) -> Option<HostId> {
         let first = machine_of(self.0.first()?)?;
         self.0.iter().all(|node| machine_of(node) == Some(first)).then(|| HostId(first.to_owned()))
+    }
+
+    /// The free capacity of the usable nodes without resource pressure, or `None` if there are none. If the pods could
+    /// not be read, few CPUs are assumed to be free.
+    pub fn free_capacity(&self, requested: Option<&NodeRequests>) -> Option<Capacity> {
+        if let Some(requested) = requested {
+            return requested.sum_free_capacity(&self.0);
+        }
+        let total = NodeRequests::default().sum_free_capacity(&self.0)?;
+        Some(Capacity { millicores: total.millicores.min(MILLICORES_UNDER_UNKNOWN_LOAD), ..total })
     }
 
     /// Whether the cluster has no node.
@@ -106,12 +119,6 @@ impl NodeRequests {
             sum.pods += 1.0;
         }
         Self(nodes)
-    }
-
-    /// Returns the free capacity of those `nodes` that are usable and have no resource pressure, or `None` if there are
-    /// none.
-    pub fn free_capacity_on(&self, nodes: &NodeSnapshot) -> Option<Capacity> {
-        self.sum_free_capacity(&nodes.0)
     }
 
     /// Whether a node has these quantities of CPU and memory left.

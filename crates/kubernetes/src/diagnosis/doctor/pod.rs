@@ -1,7 +1,10 @@
 //! Extracts a Pod's readiness and resource requests, for the `doctor` checks.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec};
+use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec, ResourceRequirements};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use multibeam_probe::state::ContainerWaitReason;
 
 use super::quantity::parse_quantity;
@@ -76,10 +79,55 @@ impl PodView {
     }
 }
 
+/// What the scheduler reserves for a pod.
 fn total_request(spec: &PodSpec, resource: &str) -> f64 {
-    let per_container = spec.containers.iter().filter_map(|container| {
-        let requests = container.resources.as_ref()?.requests.as_ref()?;
-        parse_quantity(&requests.get(resource)?.0)
-    });
-    per_container.sum()
+    let amount =
+        |amounts: Option<&BTreeMap<String, Quantity>>| parse_quantity(&amounts?.get(resource)?.0);
+    let request =
+        |resources: &Option<ResourceRequirements>| amount(resources.as_ref()?.requests.as_ref());
+    // Each init container runs beside the sidecars that have started before it.
+    let (mut sidecars, mut peak_of_start) = (0.0, 0.0_f64);
+    for container in spec.init_containers.iter().flatten() {
+        let own = request(&container.resources).unwrap_or_default();
+        peak_of_start = peak_of_start.max(sidecars + own);
+        if container.restart_policy.as_deref() == Some("Always") {
+            sidecars += own;
+        }
+    }
+    let containers: f64 =
+        spec.containers.iter().filter_map(|container| request(&container.resources)).sum();
+    request(&spec.resources).unwrap_or(peak_of_start.max(sidecars + containers))
+        + amount(spec.overhead.as_ref()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn requests_are_counted_as_the_scheduler_counts_them() {
+        let asks = |cpus: &str| json!({"name": "c", "resources": {"requests": {"cpu": cpus}}});
+        let mut sidecar = asks("2");
+        sidecar["restartPolicy"] = json!("Always");
+        for (mut spec, expected) in [
+            (json!({}), 1.0),
+            (json!({"resources": {"requests": {"cpu": "3"}}}), 3.0),
+            (json!({"resources": {"requests": {"memory": "3"}}}), 1.0),
+            (json!({"initContainers": [asks("4")]}), 4.0),
+            (json!({"initContainers": [sidecar]}), 3.0),
+            (json!({"initContainers": [sidecar, asks("4")]}), 6.0),
+            (json!({"initContainers": [asks("4"), sidecar]}), 4.0),
+            (json!({"overhead": {"cpu": "500m"}, "resources": {"requests": {"cpu": "3"}}}), 3.5),
+        ] {
+            spec["containers"] = json!([asks("1")]);
+            let pod = crate::client::json::from_value(&json!({"spec": spec})).unwrap();
+            assert_eq!(
+                PodView::new(pod).requested_cpus.to_bits(),
+                f64::to_bits(expected),
+                "{spec}"
+            );
+        }
+    }
 }

@@ -6,15 +6,17 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use futures::future::{join, join_all, join4};
 use kube::Api;
-use kube::client::UpgradeConnectionError;
-use multibeam_probe::{Check, CheckPath, CheckTracker, Outcome, ProbePodRole, ProbeTopology};
-use serde_json::Value;
+
+use multibeam_probe::{Check, CheckPath, CheckTracker, Hop, Outcome, ProbePodRole, ProbeTopology};
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::ProbeSettings;
 use super::manifests::{
     self, CONTAINER_NAME, CONTROLLER_CHECKS, ControllerCheck, IDLE_OBJECT_NAME,
 };
+use super::refusal::{Refusal, accepts_spdy, last_hop_to_kubelet};
+use crate::client::read::list_untyped;
 use crate::client::redact::redact;
 use crate::client::{Cluster, ClusterError, RetryBudget, message_without_cluster, status_message};
 use crate::diagnosis::admission::detect_admission_mutations;
@@ -29,6 +31,9 @@ const MAX_OUTPUT_BYTES: u64 = 64 << 10;
 /// Pods on healthy nodes start within this many polls. If a pod takes longer, events and its Node are read to find out
 /// why.
 const POD_START_POLLS: u32 = 6;
+
+/// How many objects of one kind are read from the probe's namespace.
+const MAX_OBJECTS: usize = 1_000;
 
 /// Why an object cannot be read.
 enum ReadError {
@@ -80,7 +85,19 @@ impl ProbeRunner<'_> {
         sleep(self.settings.poll).await;
     }
 
-    /// Reads an object or a list; null if there is none.
+    /// Lists the objects of a kind in the probe's namespace.
+    async fn list(&self, version: &str, plural: &str) -> Result<Value, ReadError> {
+        let (path, mut items) = (self.scratch.collection_path(version, plural), Vec::new());
+        match list_untyped(self.cluster, &path, MAX_OBJECTS, |item| items.push(item)).await {
+            Err(error @ ClusterError::Forbidden { .. }) => {
+                Err(ReadError::Forbidden(message_without_cluster(&error)))
+            }
+            Err(error) if !error.is_not_found() => Err(ReadError::Unavailable),
+            _ => Ok(json!({"items": items})),
+        }
+    }
+
+    /// Reads an object; null if there is none.
     async fn read(&self, path: &str) -> Result<Value, ReadError> {
         let response = self.cluster.connection.get(path, RetryBudget::None).await;
         let response = response.or(Err(ReadError::Unavailable))?;
@@ -109,17 +126,16 @@ impl ProbeRunner<'_> {
                 )
             };
             let events = async {
-                let path = self.scratch.collection_path("v1", "events");
                 if overdue_nodes(Check::Ready).is_empty() {
                     None
                 } else {
-                    self.read(&path).await.ok()
+                    self.list("v1", "events").await.ok()
                 }
             };
             let read_node = |name| async move { self.read(&format!("/api/v1/nodes/{name}")).await };
             let (pods, slices, events, nodes) = join4(
-                self.read(&self.scratch.collection_path("v1", "pods")),
-                self.read(&self.scratch.collection_path("discovery.k8s.io/v1", "endpointslices")),
+                self.list("v1", "pods"),
+                self.list("discovery.k8s.io/v1", "endpointslices"),
                 events,
                 join_all(overdue_nodes(Check::Start).into_iter().map(read_node)),
             )
@@ -188,6 +204,13 @@ impl ProbeRunner<'_> {
         let kubelet_url = format!("/api/v1/nodes/{name}/proxy/runningpods/");
         let check_kubelet = async {
             sleep(self.settings.poll * POD_START_POLLS).await;
+            if let Some(mutations) =
+                detect_admission_mutations(self.cluster, &self.scratch.name, &self.settings.image)
+                    .await
+            {
+                self.tracker().mutations = mutations;
+            }
+
             self.check_proxied_request(CheckPath::at(Check::Kubelet, name), &kubelet_url, "").await;
             std::future::pending().await
         };
@@ -249,25 +272,48 @@ impl ProbeRunner<'_> {
     /// Repeats a request that the API server proxies, until the response contains `expected`.
     async fn check_proxied_request(&self, path: CheckPath, url: &str, expected: &str) {
         self.tracker().fail(path.clone(), None);
+        let request = match path.check {
+            Check::Logs => "reading a log",
+            Check::Proxy => "the proxy to a pod",
+            _ => "the proxy to the kubelet",
+        };
         loop {
-            if let Ok(response) = self.cluster.connection.get(url, RetryBudget::None).await {
-                let text = status_message(&response.body);
-                let detail = format!("status {}: {}", response.status, redact(&text, []));
-                // A 403 from the API server only means that the user lacks a permission. A 403 from the kubelet may be
-                // a fault.
-                let is_from_api_server = text.contains(" is forbidden: ");
-                match response.status {
-                    200 if text.contains(expected) => return self.tracker().pass(path),
-                    403 if is_from_api_server => return self.tracker().skip(path, &detail),
+            let response = self.cluster.connection.get(url, RetryBudget::None).await;
+            if let Err(error @ ClusterError::Api { status: 429, .. }) = &response {
+                self.tracker().mark_pending(path.clone(), &message_without_cluster(error));
+            } else if let Ok(response) = response {
+                if response.status == 200 && status_message(&response.body).contains(expected) {
+                    return self.tracker().pass(path);
+                }
+                let refusal = Refusal::new(response.status, &status_message(&response.body));
+                let detail = refusal.quote(request);
+                match refusal.status {
+                    _ if refusal.is_about_the_user() => return self.tracker().skip(path, &detail),
                     403..=405 if path.check == Check::Kubelet => {
                         return self.tracker().skip(path, &detail);
                     }
                     429 => self.tracker().mark_pending(path.clone(), &detail),
+                    400.. if path.check == Check::Logs => {
+                        let last_hop = last_hop_to_kubelet(self.cluster, &path.to).await;
+                        self.tracker().fail_at_hop(path.clone(), &detail, last_hop);
+                    }
                     _ => self.tracker().fail(path.clone(), Some(&detail)),
                 }
             }
             sleep(self.settings.poll * 2).await;
         }
+    }
+
+    /// Records that exec in a pod is refused, and how far the request gets.
+    async fn record_refused_exec(&self, path: CheckPath, pod: &str, refusal: &Refusal) {
+        let pods = self.scratch.collection_path("v1", "pods");
+        let url = format!("{pods}/{pod}/exec?command=true&container={CONTAINER_NAME}&stdout=true");
+        let last_hop = if accepts_spdy(self.cluster, &url).await {
+            Some(Hop::Runtime)
+        } else {
+            last_hop_to_kubelet(self.cluster, &path.to).await
+        };
+        self.tracker().fail_at_hop(path, &refusal.quote("exec"), last_hop);
     }
 
     /// Runs rounds of network checks in a node's client pod, while any are pending.
@@ -298,17 +344,23 @@ impl ProbeRunner<'_> {
                 }
                 Ok(Ok((ExecOutcome::Failed(detail), _))) => redact(&detail, []),
                 Ok(Ok((ExecOutcome::Unknown, _))) => "the connection breaks".to_owned(),
-                Ok(Err(kube::Error::UpgradeConnection(
-                    UpgradeConnectionError::ProtocolSwitch(status),
-                ))) => {
-                    let detail = format!("the API server answers {status}");
-                    if status == http::StatusCode::FORBIDDEN {
-                        return self.tracker().skip(path(), &detail);
+                Ok(Err(kube::Error::Api(status))) => {
+                    let refusal = Refusal::new(status.code, &status.message);
+                    if refusal.is_about_the_user() {
+                        return self.tracker().skip(path(), &refusal.quote("exec"));
+                    } else if refusal.status == 429 {
+                        self.tracker().mark_pending(path(), &refusal.quote("exec"));
+                    } else {
+                        self.record_refused_exec(path(), &client, &refusal).await;
                     }
-                    detail
+                    continue;
                 }
                 Ok(Err(error)) => match self.cluster.connection.info.explain_error("exec", error) {
                     ClusterError::Unreachable { .. } => continue,
+                    error @ ClusterError::Api { status: 429, .. } => {
+                        self.tracker().mark_pending(path(), &message_without_cluster(&error));
+                        continue;
+                    }
                     error => message_without_cluster(&error),
                 },
                 Err(_) => continue,

@@ -1,5 +1,6 @@
 //! Prepares a probe of a cluster's network: finds the nodes, the API server, and the DNS, and creates Services.
 
+use std::convert::identity;
 use std::net::{IpAddr, SocketAddr};
 
 use futures::future::{join_all, join4};
@@ -106,15 +107,21 @@ async fn create_service(
 /// Finds the cluster's DNS Service and its servers, by the conventional label `k8s-app=kube-dns` in kube-system.
 async fn find_cluster_dns(cluster: &Cluster) -> Option<Dns> {
     let client = cluster.connection.client(RetryBudget::None);
-    let labelled = |label: &str| ListParams::default().labels(label).limit(10);
+    let labelled = |label: &str| ListParams::default().labels(label);
     let services: Api<core::Service> = Api::namespaced(client.clone(), "kube-system");
-    let services = services.list(&labelled("k8s-app=kube-dns")).await.ok()?;
+    let services =
+        read::list_mapped(cluster, "services", &services, labelled("k8s-app=kube-dns"), identity)
+            .await
+            .ok()?;
     let service =
         services.iter().find(|service| ports(service).iter().any(|port| port.port == 53))?;
     let address = *addresses(service).first()?;
     let selector = format!("kubernetes.io/service-name={}", service.metadata.name.as_ref()?);
     let slices: Api<EndpointSlice> = Api::namespaced(client, "kube-system");
-    let slices = slices.list(&labelled(&selector)).await.ok()?;
+    let slices =
+        read::list_mapped(cluster, "endpoint slices", &slices, labelled(&selector), identity)
+            .await
+            .ok()?;
     let servers = slices.iter().flat_map(|slice| {
         let port =
             slice.ports.iter().flatten().find(|port| port.protocol.as_deref() == Some("UDP"));

@@ -121,7 +121,7 @@ pub async fn clean_up_with_idle_check(
         steps.extend(other_kinds::plan_removals(objects, baseline.state(), &current, scope));
         for error in list_errors {
             report.is_cut_short |= error.is_transient();
-            let name = "of some kind".to_owned();
+            let name = "the objects of one kind".to_owned();
             report.failed.push(CleanupEntry {
                 kind: LeftoverKind::Other,
                 name,

@@ -8,12 +8,13 @@
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Namespace, Pod};
-use kube::api::{DeleteParams, ListParams, Patch, PostParams};
+use kube::api::{DeleteParams, Patch, PostParams};
 use kube::{Api, ResourceExt};
 use serde_json::json;
 
 use super::perform::patch_params;
 use super::upstream::is_spec_finalizer;
+use crate::client::read::list_metadata;
 use crate::client::{Cluster, ClusterError, RetryBudget};
 
 /// The finalizer of the job controller.
@@ -43,17 +44,18 @@ pub(super) async fn unblock_namespace(
         return Ok(());
     }
     let pods: Api<Pod> = Api::namespaced(client, name);
-    let list_params = ListParams::default();
-    let pod_list =
-        connection.with_error_context("list pods", pods.list_metadata(&list_params)).await?.items;
-    let has_jobs =
-        pod_list.iter().flat_map(ResourceExt::finalizers).any(|name| name == JOB_TRACKING);
+    let pod_list = list_metadata(cluster, "pods", &pods).await?;
+    let has_jobs = pod_list
+        .iter()
+        .flat_map(|pod| pod.finalizers.iter().flatten())
+        .any(|name| name == JOB_TRACKING);
     let job_deletion_result = if has_jobs { delete_jobs(cluster, name).await } else { Ok(()) };
     for pod in pod_list {
-        let Some(kept) = finalizers_to_keep(pod.finalizers()) else { continue };
-        let version = pod.resource_version();
-        let patch = json!({"metadata": {"finalizers": kept, "resourceVersion": version}});
-        let (name, params, patch) = (pod.name_any(), patch_params(), Patch::Merge(patch));
+        let Some(kept) = pod.finalizers.as_deref().and_then(finalizers_to_keep) else { continue };
+        let patch =
+            json!({"metadata": {"finalizers": kept, "resourceVersion": pod.resource_version}});
+        let (name, params, patch) =
+            (pod.name.unwrap_or_default(), patch_params(), Patch::Merge(patch));
         let patched = pods.patch_metadata(&name, &params, &patch);
         connection.with_error_context("patch a pod", patched).await?;
     }
@@ -73,12 +75,9 @@ pub(super) async fn unblock_namespace(
 async fn delete_jobs(cluster: &Cluster, namespace: &str) -> Result<(), ClusterError> {
     let connection = &cluster.connection;
     let jobs: Api<Job> = Api::namespaced(connection.client(RetryBudget::Full), namespace);
-    let (list_params, params) = (ListParams::default(), DeleteParams::background());
-    let mut deleted = Ok(());
-    for job in
-        connection.with_error_context("list jobs", jobs.list_metadata(&list_params)).await?.items
+    let (params, mut deleted) = (DeleteParams::background(), Ok(()));
+    for name in list_metadata(cluster, "jobs", &jobs).await?.into_iter().filter_map(|job| job.name)
     {
-        let name = job.name_any();
         let result =
             connection.with_error_context("delete a job", jobs.delete(&name, &params)).await;
         deleted = deleted.and(result.map(drop));

@@ -12,10 +12,9 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use kube::Api;
-use kube::api::ListParams;
 
 use super::owner::third_party_writer;
-use crate::client::read::list_all;
+use crate::client::read::{list_all, list_metadata};
 use crate::client::{Cluster, ClusterError, RetryBudget, server_now};
 
 /// Objects as the server returns them.
@@ -79,8 +78,5 @@ impl ClusterScopedObjects {
 /// The metadata of all CustomResourceDefinitions.
 pub(super) async fn list_crd_metadata(cluster: &Cluster) -> Result<Vec<ObjectMeta>, ClusterError> {
     let api: Api<CustomResourceDefinition> = Api::all(cluster.connection.client(RetryBudget::Full));
-    let params = ListParams::default();
-    let listed =
-        cluster.connection.with_error_context("list custom resources", api.list_metadata(&params));
-    Ok(listed.await?.items.into_iter().map(|definition| definition.metadata).collect())
+    list_metadata(cluster, "custom resources", &api).await
 }

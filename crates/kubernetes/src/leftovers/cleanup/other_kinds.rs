@@ -9,15 +9,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt as _, stream};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
-use kube::api::ListParams;
-use kube::core::discovery::{Scope as ApiScope, verbs};
-use kube::discovery::Discovery;
+use kube::core::discovery::verbs;
 
 pub use super::action::Collection;
 use super::action::{Action, CleanupStep, LeftoverEvidence};
 use super::owner::third_party_writer;
 use super::plan::CleanupScope;
 use super::state::{ObjectOrigin, Snapshot, name_and_origin};
+use crate::client::discovery::discover;
+use crate::client::read::list_metadata;
 use crate::client::{Cluster, ClusterError, RetryBudget};
 use crate::leftovers::mark::SuiteMark;
 
@@ -61,48 +61,41 @@ pub(crate) async fn list_deletable_objects(
     cluster: &Cluster,
 ) -> Result<(Vec<DiscoveredObject>, Vec<ClusterError>), ClusterError> {
     let client = cluster.connection.client(RetryBudget::Full);
-    let discovery = Discovery::new(client.clone()).run_aggregated();
-    let discovery =
-        cluster.connection.with_error_context("discover the kinds of objects", discovery).await?;
-    let mut collections = Vec::new();
-    for group in discovery.groups().filter(|group| is_builtin_group(group.name())) {
-        for (kind, capabilities) in group.recommended_resources() {
-            let deletable = [verbs::LIST, verbs::DELETE]
-                .iter()
-                .all(|verb| capabilities.supports_operation(verb));
-            if !deletable || EXCLUDED_RESOURCES.contains(&kind.plural.as_str()) {
+    let (mut collections, mut list_errors) = (Vec::new(), Vec::new());
+    for group in discover(cluster).await?.into_iter().filter(|group| is_builtin_group(&group.name))
+    {
+        list_errors.extend(group.errors);
+        for kind in group
+            .kinds
+            .iter()
+            .filter(|kind| kind.supports(verbs::LIST) && kind.supports(verbs::DELETE))
+        {
+            if EXCLUDED_RESOURCES.contains(&kind.resource.plural.as_str()) {
                 continue;
             }
-            match capabilities.scope {
-                ApiScope::Cluster => collections.push(Collection { kind, namespace: None }),
-                ApiScope::Namespaced => collections.extend(
-                    SHARED_NAMESPACES
-                        .map(|name| Collection { kind: kind.clone(), namespace: Some(name) }),
-                ),
-            }
+            let namespaces =
+                if kind.is_namespaced { SHARED_NAMESPACES.map(Some).to_vec() } else { vec![None] };
+            collections.extend(
+                namespaces
+                    .into_iter()
+                    .map(|namespace| Collection { kind: kind.resource.clone(), namespace }),
+            );
         }
     }
     let list = |collection: Collection| {
         let api = collection.api(client.clone());
-        async move {
-            let operation = format!("list {}", collection.kind.plural);
-            let params = ListParams::default();
-            let listed =
-                cluster.connection.with_error_context(&operation, api.list_metadata(&params)).await;
-            (collection, listed)
-        }
+        async move { (list_metadata(cluster, &collection.kind.plural, &api).await, collection) }
     };
     let mut responses =
         stream::iter(collections.into_iter().map(list)).buffer_unordered(MAX_CONCURRENT_LISTS);
-    let (mut all_objects, mut list_errors) = (Vec::new(), Vec::new());
-    while let Some((collection, listed)) = responses.next().await {
+    let mut all_objects = Vec::new();
+    while let Some((listed, collection)) = responses.next().await {
         match listed {
-            Ok(listed) => {
-                let objects = listed.items.into_iter().map(|item| item.metadata);
-                all_objects.extend(
-                    objects.map(|metadata| DiscoveredObject::new(collection.clone(), metadata)),
-                );
-            }
+            Ok(listed) => all_objects.extend(
+                listed
+                    .into_iter()
+                    .map(|metadata| DiscoveredObject::new(collection.clone(), metadata)),
+            ),
             Err(error) if error.is_not_found() => {}
             Err(error) => list_errors.push(error),
         }
@@ -111,7 +104,8 @@ pub(crate) async fn list_deletable_objects(
 }
 
 fn is_builtin_group(group: &str) -> bool {
-    !group.contains('.') || group.ends_with(".k8s.io")
+    // Extensions serve the metrics APIs, which hold nothing that can be deleted.
+    !group.contains('.') || group.ends_with(".k8s.io") && !group.ends_with("metrics.k8s.io")
 }
 
 impl DiscoveredObject {

@@ -6,13 +6,14 @@ use std::time::Duration;
 use kube::Resource as _;
 use kube::api::{ApiResource, DynamicObject};
 use kube::core::discovery::verbs;
-use kube::discovery::{ApiGroup, Discovery};
+
 use serde_json::{Value, json};
 
 use super::health::HealthSummary;
 use super::logs::{ContainerLog, NodeLogSource};
 use super::writer::SnapshotWriter;
 use crate::client::cluster::Readiness;
+use crate::client::discovery::{self, ServedGroup};
 use crate::client::{Cluster, ClusterError, RetryBudget, read};
 use multibeam_model::secrets::mask_object;
 
@@ -40,27 +41,23 @@ pub(super) async fn save(
     cluster: &Cluster,
     writer: &SnapshotWriter,
 ) -> io::Result<Option<ResourceSummary>> {
-    let (version, discovery) = match discover(cluster).await {
+    let (version, groups) = match discover(cluster).await {
         Ok(summary) => summary,
         Err(error) => {
             writer.record_missing("everything", error);
             return Ok(None);
         }
     };
-    let groups = discovery.groups_alphabetical();
+
     writer.write_json("serverversion.json", &version)?;
     writer.write_json("servergroups.json", &group_list(&groups))?;
     let mut summary = ResourceSummary::default();
     for group in groups {
-        let kinds = group.resources_by_stability();
-        if kinds.is_empty() {
-            writer.record_missing(
-                format!("the objects of {}", group.name()),
-                "its server names no kinds",
-            );
+        for error in &group.errors {
+            writer.record_missing(format!("the objects of {}", group.name), error);
         }
-        for (kind, _) in
-            kinds.iter().filter(|(_, capabilities)| capabilities.supports_operation(verbs::LIST))
+        for kind in
+            group.kinds.iter().filter(|kind| kind.supports(verbs::LIST)).map(|kind| &kind.resource)
         {
             if is_excluded(kind) {
                 continue;
@@ -89,29 +86,19 @@ pub(super) async fn save(
     Ok(Some(summary))
 }
 
-async fn discover(cluster: &Cluster) -> Result<(Value, Discovery), ClusterError> {
-    let (connection, operation) = (&cluster.connection, "discover the kinds of objects");
-    let client = connection.client(RetryBudget::Full);
+async fn discover(cluster: &Cluster) -> Result<(Value, Vec<ServedGroup>), ClusterError> {
+    let client = cluster.connection.client(RetryBudget::Full);
     let version =
-        connection.with_error_context("read /version", client.apiserver_version()).await?;
-    let discovery = Discovery::new(client.clone()).run_aggregated();
-    let discovery = match connection.with_error_context(operation, discovery).await {
-        Ok(discovery) if discovery.has_group(ApiGroup::CORE_GROUP) => discovery,
-        // Servers before v1.27 have to be asked for each group.
-        _ => connection.with_error_context(operation, Discovery::new(client).run()).await?,
-    };
-    Ok((json!(version), discovery))
+        cluster.connection.with_error_context("read /version", client.apiserver_version()).await?;
+    Ok((json!(version), discovery::discover(cluster).await?))
 }
 
-fn group_list(groups: &[&ApiGroup]) -> Value {
-    let groups = groups.iter().map(|group| {
-        let name = group.name();
-        let version = |version: &str| {
-            let group_version = format!("{name}/{version}");
-            json!({"groupVersion": group_version.trim_start_matches('/'), "version": version})
-        };
-        json!({"name": name, "versions": Vec::from_iter(group.versions().map(version)),
-            "preferredVersion": version(group.preferred_version_or_latest())})
+fn group_list(groups: &[ServedGroup]) -> Value {
+    let groups = groups.iter().map(|ServedGroup { name, versions, .. }| {
+        let versions = Vec::from_iter(versions.iter().map(|version| {
+            json!({"groupVersion": format!("{name}/{version}").trim_start_matches('/'), "version": version})
+        }));
+        json!({"name": name, "versions": versions, "preferredVersion": versions.first()})
     });
     json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": Vec::from_iter(groups)})
 }

@@ -42,7 +42,7 @@ impl World {
             );
         }
         for cluster in self.unready.clone() {
-            self.handle_input(Input::ClusterReady { cluster, ready: false });
+            self.handle_input(Input::ClusterReady { cluster, ready: false, detail: String::new() });
         }
         for worker in old {
             self.join(worker.cluster, worker.slots);
@@ -155,7 +155,7 @@ impl World {
             }
         }
         for cluster in self.unready.clone() {
-            self.handle_input(Input::ClusterReady { cluster, ready: false });
+            self.handle_input(Input::ClusterReady { cluster, ready: false, detail: String::new() });
         }
         let workers: Vec<WorkerId> = self.workers.keys().cloned().collect();
         for worker in workers {

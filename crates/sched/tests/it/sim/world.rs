@@ -316,7 +316,7 @@ impl World {
                 } else {
                     self.unready.insert(cluster);
                 }
-                self.handle_input(Input::ClusterReady { cluster, ready });
+                self.handle_input(Input::ClusterReady { cluster, ready, detail: String::new() });
             }
             Event::Cancel(force) => {
                 self.cover(if force { "forced" } else { "cancelled" });

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::future::join_all;
+use multibeam_evidence::cause::{errors_in_output, held_object};
 use multibeam_evidence::objects::{
     MAX_RECONCILE_SECONDS, unmet_requirement_in_object, unmet_requirement_in_output,
     unmet_requirements_in_pods,
@@ -43,6 +44,9 @@ const MAX_SYSTEM_LOGS: usize = 6;
 
 /// The maximum number of kubelet logs per failure.
 const MAX_KUBELET_LOGS: usize = 3;
+
+/// The longest quotation of an event or an answer.
+const MAX_QUOTE_CHARS: usize = 400;
 
 const MAX_LOG_BYTES: usize = 128 << 10;
 
@@ -108,6 +112,7 @@ pub(super) async fn collect_failure_evidence(
     for obstacle in &mut spec.obstacles {
         obstacle.detail = context.redact_secrets(&obstacle.detail);
     }
+    spec.warnings = snapshot.warnings().iter().map(|text| quote(context, text)).collect();
     spec.namespaces.clone_from(&snapshot.namespaces);
     spec.gaps.extend(context.watcher.watch_error());
     spec.gaps.extend(snapshot.is_cut.then(|| "it had more objects than are kept".to_owned()));
@@ -123,13 +128,24 @@ pub(super) async fn collect_failure_evidence(
             collect_logs(context, &mut spec, &snapshot, &evidence, finished_spec.logs),
             timeout(LOG_READ_TIMEOUT, collect_objects(context, &snapshot.namespaces, &mut unmet)),
         );
-        unmet.extend(logs.iter().filter_map(|(file, text)| {
-            let pod =
-                spec.pods.iter().find(|pod| file.starts_with(&format!("logs/{}.", pod.name)))?;
-            unmet_requirement_in_output(pod, &context.redact_secrets(text))
-        }));
+        for (file, text) in &logs {
+            if let Some(pod) =
+                spec.pods.iter().find(|pod| file.starts_with(&format!("logs/{}.", pod.name)))
+            {
+                let text = context.redact_secrets(text);
+                unmet.extend(unmet_requirement_in_output(pod, &text));
+                spec.abnormal
+                    .extend(errors_in_output(pod, &text).iter().map(|line| quote(context, line)));
+            }
+        }
         let objects = objects.ok().filter(|_| !snapshot.namespaces.is_empty());
-        let objects = objects.map(|list| ("objects.json", list));
+        let objects = objects.map(|(list, unread)| {
+            spec.gaps
+                .extend(unread.into_iter().map(|kind| format!("its {kind} could not be listed")));
+            let held = list["items"].as_array().into_iter().flatten().filter_map(held_object);
+            spec.abnormal.extend(held.take(1).map(|line| quote(context, &line)));
+            ("objects.json", list)
+        });
         let lists =
             snapshot.object_lists_by_file().into_iter().chain(objects).map(|(file, mut list)| {
                 mask_object(&mut list);
@@ -155,27 +171,33 @@ pub(super) async fn collect_failure_evidence(
     context.upload_file(directory, EVIDENCE_FILE, &json).await;
 }
 
+/// A text from the cluster, without secrets, and shortened.
+fn quote(context: &ObserverContext, text: &str) -> String {
+    multibeam_text::shorten(&mask_text(&context.redact_secrets(text)), MAX_QUOTE_CHARS).into_owned()
+}
+
 /// Reads the objects in a spec's namespaces. If an object shows that the cluster lacks something that the suite
 /// requires, adds that requirement to `unmet`. Returns the objects as a Kubernetes `List`, without the pods and
-/// Services, which are saved in separate files.
+/// Services, which are saved in separate files, and the kinds that could not be listed.
 async fn collect_objects(
     context: &ObserverContext,
     namespaces: &[String],
     unmet: &mut Vec<UnmetNeed>,
-) -> Value {
+) -> (Value, BTreeSet<&'static str>) {
     let cluster = &context.watcher.cluster;
     let reads = Vec::from_iter(
         namespaces.iter().take(MAX_NAMESPACES).map(|name| read_namespace_objects(cluster, name)),
     );
     let (objects, reconcile_cutoff) =
         tokio::join!(join_all(reads), timestamp_seconds_ago(cluster, MAX_RECONCILE_SECONDS));
-    let mut objects = objects.concat();
+    let unread = objects.iter().flat_map(|(_, unread)| unread).copied().collect();
+    let mut objects = Vec::from_iter(objects.into_iter().flat_map(|(objects, _)| objects));
     unmet.extend(objects.iter().filter_map(|object| {
         unmet_requirement_in_object(object, &reconcile_cutoff, &context.process_mark)
     }));
     add_mutation_sources(cluster, unmet).await;
     objects.retain(|object| object["kind"] != "Pod" && object["kind"] != "Service");
-    json!({"apiVersion": "v1", "kind": "List", "items": objects})
+    (json!({"apiVersion": "v1", "kind": "List", "items": objects}), unread)
 }
 
 /// Reads the logs of a spec's pods, of unhealthy system pods, and of kubelets. Returns file names and contents.
@@ -221,6 +243,15 @@ async fn collect_logs(
         let subdirectory = if source.namespace == SYSTEM_NAMESPACE { "kube-system/" } else { "" };
         let previous = if source.previous { ".previous" } else { "" };
         let file = format!("logs/{subdirectory}{}.{}{previous}.log", source.pod, source.container);
+        // With status 400, the kubelet says that the container has not started.
+        if let Err(LogError::Api { status: status @ (401..), message }) = &result
+            && spec.abnormal.is_empty()
+        {
+            spec.abnormal.push(format!(
+                "reading the log of pod {} gives status {status}: {message}",
+                source.pod
+            ));
+        }
         let earlier = prefetched.remove(&source).map(|text| match text.as_str() {
             "" => "[this log was empty when it was last read, before the spec failed]\n".to_owned(),
             _ => text + "[this log was read before the spec failed, and may lack its end]\n",
@@ -272,8 +303,8 @@ enum LogError {
     Timeout,
     #[error("it had been deleted")]
     Deleted,
-    #[error("{0}")]
-    Api(String),
+    #[error("{message}")]
+    Api { status: u16, message: String },
     #[error(transparent)]
     Cluster(ClusterError),
 }
@@ -301,14 +332,22 @@ async fn read_with_timeout<T>(
 ) -> Result<T, LogError> {
     match timeout(LOG_READ_TIMEOUT, log).await {
         Ok(Ok(log)) => Ok(log),
+        Ok(Err(ClusterError::Forbidden { message, .. }))
+            if !ClusterError::is_about_the_user(&message) =>
+        {
+            Err(LogError::Api { status: 403, message: quote(context, &message) })
+        }
+        Ok(Err(ClusterError::Unauthorized { .. })) => {
+            Err(LogError::Api { status: 401, message: "Unauthorized".to_owned() })
+        }
         Ok(Err(ClusterError::Forbidden { cluster, .. })) => {
             let error = LogError::Forbidden(source_kind);
             context.warn_unreadable(&cluster, &error.to_string()).await;
             Err(error)
         }
         Ok(Err(ClusterError::Api { status: 404, .. })) => Err(LogError::Deleted),
-        Ok(Err(ClusterError::Api { message, .. })) => {
-            Err(LogError::Api(context.redact_secrets(&message)))
+        Ok(Err(ClusterError::Api { status, message, .. })) => {
+            Err(LogError::Api { status, message: quote(context, &message) })
         }
         Ok(Err(other)) => Err(LogError::Cluster(other)),
         Err(_) => Err(LogError::Timeout),

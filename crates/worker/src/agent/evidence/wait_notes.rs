@@ -1,17 +1,20 @@
 //! Explains slow specs while they run. A note says what a spec waits for in the cluster, such as a pod whose image
 //! cannot be pulled. Notes go to the coordinator, which shows them to users who follow the run.
 
+use multibeam_text::capitalize_first;
 use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_evidence::NANOS_PER_SECOND;
 use multibeam_evidence::cause::obstacle_title;
+use multibeam_evidence::objects::unmet_requirements_in_pods;
 use multibeam_evidence::obstacle::obstacles;
 use multibeam_evidence::record::ObstacleKind;
 use multibeam_evidence::titles::TitleAndAdvice;
 use multibeam_kubernetes::probe::deadline;
 use multibeam_model::remark::{Remark, SpecWait};
 use multibeam_model::{AttemptId, Timestamp};
+use multibeam_probe::needs::find_root;
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 
@@ -61,7 +64,9 @@ pub(super) async fn report_waits(
             let cluster = watcher.cluster.name();
             let summary =
                 format!("cluster {cluster}: {waiting_specs} specs wait for the same reason");
-            notices.warn(format!("{summary}. {fault_title}, such as {note}")).await;
+            notices
+                .warn(format!("{summary}. {}, such as {note}", capitalize_first(fault_title)))
+                .await;
         }
         if std::mem::replace(&mut last_note_named_cause, names_cause) && !names_cause {
             // The previous note named a cause that no longer applies. Withdraw that note with an empty one, because the
@@ -120,7 +125,8 @@ fn describe_wait(
     since: Timestamp,
 ) -> Option<WaitNote> {
     let (spec, now) = (context.target.first_spec_name(attempt.group), now());
-    let mut current_obstacles = obstacles(&context.snapshot(since, now));
+    let snapshot = context.snapshot(since, now);
+    let mut current_obstacles = obstacles(&snapshot);
     current_obstacles.retain(|obstacle| obstacle.until == now);
     // Cluster faults come first. An image pull in progress is worth a note, but is not a fault.
     let mut faults =
@@ -130,6 +136,18 @@ fn describe_wait(
     {
         let names_cause =
             !matches!(obstacle.kind, ObstacleKind::NoKubelet | ObstacleKind::NoScheduler);
+        let unmet = unmet_requirements_in_pods(&snapshot);
+        let root = find_root(&unmet, &obstacle.detail)
+            .filter(|(need, _)| !need.exempt_specs.is_match(spec));
+        if let Some((need, _)) = root {
+            let text =
+                context.redact_secrets(&format!("{}; {}", obstacle.text(), need.fault_description));
+            return Some(WaitNote {
+                text,
+                cluster_fault: Some((&need.fault_description, &need.advice)),
+                names_cause: true,
+            });
+        }
         return Some(WaitNote {
             text: context.redact_secrets(&obstacle.text()),
             cluster_fault: Some(fault),

@@ -90,11 +90,11 @@ impl ProbeJob {
             drop(control.subscribe().wait_for(condition).await)
         };
         // The cluster is read while the suite starts, before specs can change it.
-        let inspection = run_read_only_checks(
+        let inspection = Box::pin(run_read_only_checks(
             &self.cluster,
             self.target.catalog.suite_version.clone(),
             is_start,
-        );
+        ));
         let settings = async {
             wait_until(|control| control.suite_started || control.skip_deletion_wait).await;
             self.settings().await
@@ -123,14 +123,14 @@ impl ProbeJob {
         }
         if capacity.is_scarce && !control.borrow().is_exclusive {
             self.target.probe_pods.lacked_capacity.store(true, Ordering::Relaxed);
-            let cluster = self.cluster.name();
-            self.notices.warn(format!(
-                "probe of {cluster}: the specs need all pod capacity, so some checks run after them, and only if a spec fails"
-            )).await;
+            tracing::info!(
+                "the specs need all pod capacity, so some checks wait until a spec has failed"
+            );
         }
         let reservation = self.target.probe_pods.reserve(capacity.peak_pod_count());
         let deadline_extension = DeadlineExtension::new(self.target.suspected_faults.clone());
-        let network = async {
+        // These futures are too large for the stack of a development build.
+        let network = Box::pin(async {
             if capacity.network.is_zero() && !control.borrow().is_exclusive {
                 return None;
             }
@@ -154,8 +154,8 @@ impl ProbeJob {
                 self.report_network(&network_result.seen, is_first).await;
             }
             Some(network_result)
-        };
-        let requirements = async {
+        });
+        let requirements = Box::pin(async {
             let is_stopped =
                 |control: &ProbeControl| control.stop || control.stop_requirement_checks;
             if skips_requirement_checks || is_stopped(&control.borrow()) {
@@ -175,7 +175,7 @@ impl ProbeJob {
             )
             .await;
             Some(requirements_result)
-        };
+        });
         let (network_result, requirements_result) =
             capacity.run_network_and_checkup(network, requirements).await;
         drop(reservation);
@@ -251,11 +251,15 @@ impl ProbeJob {
     async fn report_network(&self, observations: &Observations, is_first: bool) {
         let is_required = is_first && self.mode() == Mode::Require;
         let at = u64::try_from(wall_ns() / 1_000_000).unwrap_or_default();
-        let result = ProbeDiagnosis {
+        let mut result = ProbeDiagnosis {
             at,
             faults: diagnose(observations),
             doubts: describe_inconclusive(observations),
         };
+        for text in result.faults.iter_mut().map(|fault| &mut fault.proof).chain(&mut result.doubts)
+        {
+            *text = self.target.redactor.redact(text).into_owned();
+        }
         self.target.probe_results.send_modify(|results| results.push(result.clone()));
         let cluster = self.cluster.name();
         tracing::info!(cluster, faults = result.faults.len(), doubts = ?result.doubts, "probe finished");

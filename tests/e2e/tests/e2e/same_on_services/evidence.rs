@@ -108,6 +108,7 @@ fn slow_files_that_do_not_fit_in_the_ledger_are_named_when_they_are_lost() {
         (1..=4).filter(|n| results.path().join(format!("t/files/{n}.bin")).exists()).count()
     };
     assert_eq!(files(&scratch.results()), 4);
+    let (before, _) = fetch(&system, &scratch, "before");
 
     system.replace_coordinator();
     let (after, printed) = fetch(&system, &scratch, "after");
@@ -117,6 +118,15 @@ fn slow_files_that_do_not_fit_in_the_ledger_are_named_when_they_are_lost() {
     assert!(after.read("index.html").contains(lost));
     let again = system.run(&["results"]).expect(0);
     assert!(!again.stderr.contains(lost), "the first copy has all files");
+
+    // Another run replaces only the copy that has nothing more than the ledger.
+    let next = system.submit(RunFile::new(&writing_suite(&scratch)).target("t", &["b"]));
+    let _ = system.finish(&next, 0);
+    let refusal = system.run(&["results", &next, "--to", "before"]).expect(3).stderr;
+    assert!(refusal.contains(".bin would be lost"), "{refusal}");
+    assert_eq!(files(&before), 4);
+    let _ = system.run(&["results", &next, "--to", "after"]).expect(0);
+    assert_eq!(files(&after), 0);
 }
 
 #[test]
