@@ -1,6 +1,6 @@
 # The two commands of the README are `make demo` and `make test`; `make help` lists the rest.
 .DEFAULT_GOAL := help
-.PHONY: help build suites newest-ginkgo demo test test-slow test-real quick lint check docs reference bench bench-ledger trial soak image dist fuzz clean
+.PHONY: help build suites newest-ginkgo demo test test-slow test-real quick lint check docs reference bench bench-ledger bench-year trial soak image dist fuzz clean
 
 help: ## list the commands
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' Makefile
@@ -64,6 +64,9 @@ bench: ## against `ginkgo -p`, against the limit in virtual time, and the ledger
 bench-ledger: ## only the ledger beside etcd and 1,000 workers, some ten minutes; options: tests/benchmarks/ledger/run -h
 	@tools/need cargo
 	tests/benchmarks/ledger/run
+
+bench-year: ## the memory and disk space of the services after 365 nights, some hours
+	tests/benchmarks/ledger/year
 
 trial: ## kill -9 in each step of the ledger's life while 500 reports/s arrive, a minute
 	@tools/need cargo

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use multibeam_ledger::Ledger;
 use multibeam_ledger::node::Status;
 use multibeam_ledger::node::disk::NodeId;
 use multibeam_ledger::node::disk::ReadLog as _;
 use multibeam_ledger::node::io::Answer;
 use multibeam_ledger::node::members::MemberChange;
+use multibeam_ledger::{Ledger, RunSummary};
 use multibeam_model::attachment::{Attachment, QuotaCategory};
 use multibeam_model::command::{Change, Command, Decision, Reply};
-use multibeam_model::record::{LedgerRunEntry, PayloadRef, RunRecord};
+use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::{Epoch, RunId};
 use prometheus_client::metrics::histogram::Histogram;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
@@ -302,12 +302,22 @@ impl LedgerHandle {
     /// A run's record as this member has it; `None` if there is no such run. It may lag behind other members,
     /// so call `LedgerHandle::wait_until_current` first if that matters.
     pub fn run_record(&self, run: &RunId) -> Option<Arc<RunRecord>> {
-        self.read(|ledger| ledger.run(run).cloned())
+        self.read(|ledger| ledger.run(run))
     }
 
     /// All runs, newest id last.
-    pub fn runs(&self) -> Vec<LedgerRunEntry> {
-        self.read(|ledger| ledger.runs().map(RunRecord::list_entry).collect())
+    pub fn runs(&self) -> Vec<RunSummary> {
+        self.read(Ledger::runs)
+    }
+
+    /// The index and the term of the last entry that this member has applied.
+    pub(crate) fn last_applied(&self) -> (u64, u64) {
+        self.shared.read_node().last_applied()
+    }
+
+    /// Whether this member has applied an entry with this index and term.
+    pub(crate) fn has_applied(&self, index: u64, term: u64) -> bool {
+        self.shared.read_node().has_applied(index, term)
     }
 
     /// Calls `inspect` with the state. Nothing is applied while it runs, so it should be quick.

@@ -31,6 +31,7 @@ pub mod store;
 pub use actor::{Aggregator, BootstrapMode, LEDGER_STALL_TIMEOUT, Limits, Setup, WatchdogSchedule};
 pub use error::{Leader, LedgerError};
 pub use handle::LedgerHandle;
+pub use multibeam_ledger::node::NodeConfig;
 pub use multibeam_ledger::node::disk::NodeId;
 pub use multibeam_ledger::node::members::Member;
 pub use store::{Store, StoreError};

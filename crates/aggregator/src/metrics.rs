@@ -3,7 +3,6 @@
 use std::fmt;
 
 use multibeam_ledger::node::Role;
-use multibeam_model::record::AttemptState;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
@@ -45,18 +44,11 @@ impl Collector for StatusCollector {
         let others = status.members.iter().filter(|member| member.id != status.id);
         let lag = others.filter_map(|member| Some(status.commit.saturating_sub(member.matched?)));
         let (mut running, mut ended, mut live, mut lost) = (0, 0, 0, 0);
-        self.0.read(|ledger| {
-            for run in ledger.runs() {
-                *if run.ended.is_some() { &mut ended } else { &mut running } += 1;
-                for (_, attempt) in run.attempts() {
-                    match attempt.state {
-                        AttemptState::Live => live += 1,
-                        AttemptState::Lost(_) => lost += 1,
-                        AttemptState::Sealed | AttemptState::Returned => {}
-                    }
-                }
-            }
-        });
+        for run in self.0.runs() {
+            *if run.entry.ended.is_some() { &mut ended } else { &mut running } += 1;
+            live += run.live_attempts;
+            lost += run.lost_attempts;
+        }
         let voters = status.members.iter().filter(|member| member.votes).count();
         let mut gauge = |name: &str, help: &str, value: u64| {
             let value = i64::try_from(value).unwrap_or(i64::MAX);

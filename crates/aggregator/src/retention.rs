@@ -19,10 +19,10 @@ const MAX_RUNS_PER_COMMAND: usize = 100;
 fn expired_runs(ledger: &Ledger, now: Timestamp, retention: Duration) -> Vec<RunId> {
     let retention = i64::try_from(retention.as_nanos()).unwrap_or(i64::MAX);
     let cutoff = now.0.saturating_sub(retention);
-    let old = ledger.runs().filter_map(|run| Some((run.ended?, &run.run)));
+    let old = ledger.runs().into_iter().filter_map(|run| Some((run.entry.ended?, run.entry.run)));
     let mut old: Vec<_> = old.filter(|(ended, _)| ended.0 < cutoff).collect();
     old.sort();
-    old.into_iter().take(MAX_RUNS_PER_COMMAND).map(|(_, run)| run.clone()).collect()
+    old.into_iter().take(MAX_RUNS_PER_COMMAND).map(|(_, run)| run).collect()
 }
 
 /// Periodically removes the runs that ended more than `retention` ago. Never returns. Safe to run on every Raft member:

@@ -6,8 +6,10 @@ mod clusters;
 mod forward;
 mod group;
 mod ledger;
+mod position;
 mod reports;
 mod results;
+mod verdicts;
 
 use std::sync::Arc;
 
@@ -29,6 +31,7 @@ pub use backups::BackupService;
 pub use forward::{Connect, LeaderForwarder};
 pub use group::GroupService;
 pub use ledger::LedgerService;
+pub use position::PositionLayer;
 pub use reports::reports_server;
 pub use results::ResultsService;
 

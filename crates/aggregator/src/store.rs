@@ -185,6 +185,14 @@ pub enum StoreError {
         /// The reason, as a message for users.
         what: String,
     },
+    /// A backup cannot be restored for this node.
+    #[error("the backup's group has no member {node}, only {members}")]
+    NoMember {
+        /// The number that was asked for.
+        node: u64,
+        /// The numbers of the members, as a list for users.
+        members: String,
+    },
     /// A backup cannot be written or read.
     #[error("cannot {action} the backup")]
     Backup {

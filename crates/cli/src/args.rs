@@ -211,6 +211,16 @@ pub enum Command {
     Deploy(DeployArgs),
 }
 
+impl Command {
+    /// Whether the command runs until it is stopped, as a part of the services.
+    pub(crate) fn is_service(&self) -> bool {
+        match self {
+            Self::Aggregator(args) => args.command.is_none(),
+            other => matches!(other, Self::Coordinator(_) | Self::Worker(_)),
+        }
+    }
+}
+
 /// Detects use as a drop-in replacement for `sonobuoy`, `hydrophone`, or `ginkgo`. Returns that command if the binary's
 /// name or its first argument selects one.
 pub(crate) fn parse_drop_in_command(args: &[std::ffi::OsString]) -> Option<Cli> {

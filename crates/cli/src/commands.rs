@@ -66,12 +66,12 @@ pub(crate) fn dispatch(cli: Cli) -> Result<Exit, CliError> {
     results_dir_of_newest_run(&command)
         .into_iter()
         .for_each(|results| notify_if_newest_not_started(results, &stderr_notices()));
-    let (is_service, service) = match &command {
-        Command::Coordinator(_) => (true, "multibeam-coordinator"),
-        Command::Aggregator(args) if args.command.is_none() => (true, "multibeam-aggregator"),
-        Command::Aggregator(_) => (false, "multibeam-aggregator"),
-        Command::Worker(_) => (true, "multibeam-worker"),
-        _ => (false, "multibeam"),
+    let is_service = command.is_service();
+    let service = match &command {
+        Command::Coordinator(_) => "multibeam-coordinator",
+        Command::Aggregator(_) => "multibeam-aggregator",
+        Command::Worker(_) => "multibeam-worker",
+        _ => "multibeam",
     };
     if is_service {
         // Nobody may be reading the log of a service, which has to exit all the same.

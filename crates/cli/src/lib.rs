@@ -10,6 +10,7 @@
 //! | `notices` | printing notices from the libraries |
 //! | [`view`] | how runs, suites, plans, and durations are shown |
 //! | [`terminal`] | text, colours, standard output and error |
+//! | `allocator` | the services' settings of glibc's allocator |
 //! | [`args`] | the syntax of the command line |
 //!
 //! A module uses only modules that are lower in this table, and no two files import each other. `tests/repository`
@@ -18,6 +19,7 @@
 
 #![warn(clippy::print_stderr)]
 
+mod allocator;
 pub mod args;
 mod commands;
 mod default_results;
@@ -32,6 +34,7 @@ pub mod view;
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
 
+pub use allocator::restart_service_with_allocator_settings;
 use error::{CliError, Exit};
 pub use running::background::detach_if_background;
 pub use runtime::queue_panic_messages;

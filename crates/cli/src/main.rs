@@ -7,8 +7,10 @@ fn main() -> ExitCode {
     if let Some(exit_code) = multibeam_runner::run_as_guard() {
         return exit_code;
     }
+    let args = Vec::from_iter(std::env::args_os());
+    multibeam::restart_service_with_allocator_settings(&args);
     multibeam::queue_panic_messages();
-    let args = match multibeam::detach_if_background(std::env::args_os().collect()) {
+    let args = match multibeam::detach_if_background(args) {
         Ok(args) => args,
         Err(error) => return multibeam::report_fatal_error(error).into(),
     };

@@ -79,9 +79,9 @@ struct Committer {
 }
 
 impl Committer {
-    /// Writes a batch to the ledger, after correcting its verdicts against the ledger's record of the run. If a reply
-    /// says that an attempt is already sealed (its results are complete), the record is read again to get those
-    /// results.
+    /// Writes a batch to the ledger, after correcting its verdicts against the ledger's record of the run. The record
+    /// is read again for the verdicts as they were stored, and if a reply says that an attempt is already sealed (its
+    /// results are complete).
     ///
     /// # Errors
     /// If the ledger will never accept the batch.
@@ -92,14 +92,10 @@ impl Committer {
                 self.ledger.attach(&self.run, content).await;
             }
         }
-        let mut run_record = None;
-        if batch.iter().any(reconcile::contains_verdict) {
-            let mut current_record = self.read_run_record().await?;
-            batch
-                .iter_mut()
-                .for_each(|effect| reconcile::correct_verdicts(effect, &current_record));
-            batch.iter().for_each(|effect| reconcile::add_target_ends(effect, &mut current_record));
-            run_record = Some(current_record);
+        let has_verdicts = batch.iter().any(reconcile::contains_verdict);
+        if has_verdicts {
+            let record = self.read_run_record().await?;
+            batch.iter_mut().for_each(|effect| reconcile::correct_verdicts(effect, &record));
         }
         let decisions = batch.iter().flat_map(|effect| &effect.decisions);
         let commands: Vec<Command> = decisions
@@ -117,12 +113,17 @@ impl Committer {
         };
         let (mut outcome, ledger_replies) = process_replies(batch, replies);
         if outcome.newer_epoch.is_none() {
-            if ledger_replies.mentions_sealed_attempts() || !outcome.missed_attempts.is_empty() {
-                run_record = Some(self.read_run_record().await?);
+            if has_verdicts
+                || ledger_replies.mentions_sealed_attempts()
+                || !outcome.missed_attempts.is_empty()
+            {
+                let record = self.read_run_record().await?;
+                reconcile::adopt_stored_verdicts(&mut outcome.events, &record);
+                outcome.run_record = Some(Arc::new(record));
             }
-            outcome.scheduler_inputs = ledger_replies.into_scheduler_inputs(run_record.as_ref());
+            outcome.scheduler_inputs =
+                ledger_replies.into_scheduler_inputs(outcome.run_record.as_deref());
         }
-        outcome.run_record = run_record.map(Arc::new);
         Ok(outcome)
     }
 

@@ -8,6 +8,8 @@
 //!
 //! A coordinator that shuts down cleanly resigns, so that a successor can take over at once. A standby also
 //! replaces an active coordinator that workers cannot reach.
+//!
+//! If the ledger goes back or is replaced, the active coordinator drops all its runs, and claims the role again.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +19,7 @@ use multibeam_model::{Epoch, RunId};
 use multibeam_rt::backoff::{Backoff, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::metrics::Registry;
+use multibeam_rt::position::LedgerChange;
 use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::{Drain, Spawner};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
@@ -34,6 +37,10 @@ use crate::takeover::{self, RunSync};
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a standby tries to become active.
 const CLAIM_INTERVAL: Duration = Duration::from_secs(3);
+
+/// For how many refused claims a change of the ledger concerns the next term as the active coordinator. After that,
+/// another coordinator has dealt with it.
+const CLAIMS_AFTER_CHANGE: u32 = 10;
 
 /// Timeout for resigning at shutdown. If resigning fails, a successor must wait until the ledger notices the missing
 /// heartbeats.
@@ -180,11 +187,6 @@ impl Hub {
         }
     }
 
-    /// The former name of [`Hub::role_changed`].
-    pub async fn standing(&mut self) -> Option<String> {
-        self.role_changed().await
-    }
-
     /// This coordinator's client of the aggregators, which knows of their outages.
     pub fn aggregators(&self) -> &Replicas {
         &self.ledger.aggregators
@@ -237,7 +239,8 @@ impl Hub {
                 });
                 let flag = tonic::metadata::MetadataValue::from_static("true");
                 status.metadata_mut().insert(multibeam_proto::STANDBY_METADATA_KEY, flag);
-                Err(self.ledger.mark_if_cut_off(status))
+                self.ledger.describe_in(status.metadata_mut());
+                Err(status)
             }
         }
     }
@@ -270,15 +273,35 @@ impl Candidate {
         let shutdown = drain.clone().requested();
         tokio::pin!(shutdown);
         let mut stranded = StrandedWorkers::default();
+        let (aggregators, mut was_active) = (self.ledger.aggregators.clone(), false);
+        let mut recent_change: Option<(LedgerChange, u32)> = None;
+
+        tokio::select! {
+            () = &mut shutdown => return,
+            () = aggregators.first_survey() => {}
+        }
         loop {
+            if let Some(change) = aggregators.take_ledger_change() {
+                // The older ledger would wait for this coordinator's own heartbeats. Another ledger may have a live one.
+                self.take_over |= was_active && change.has_gone_back();
+                recent_change = Some((change, CLAIMS_AFTER_CHANGE));
+            }
+            was_active = false;
             let claim = self.ledger.claim_active_role(&self.name, self.take_over);
             let claimed = tokio::select! {
                 () = &mut shutdown => return,
+                () = aggregators.ledger_changed() => continue,
                 claimed = claim => claimed,
             };
             match claimed {
                 Ok(Ok(epoch)) => {
-                    self.serve(epoch, &mut shutdown).await;
+                    self.serve(
+                        epoch,
+                        recent_change.take().map(|(change, _)| change),
+                        &mut shutdown,
+                    )
+                    .await;
+                    was_active = true;
                     // `shutdown` may have completed inside `serve`, and must not be polled again.
                     if drain.is_requested() {
                         self.resign(epoch).await;
@@ -292,6 +315,8 @@ impl Candidate {
                 }
                 Ok(Err(other)) => {
                     self.stand_by(&other.0);
+                    recent_change = recent_change
+                        .and_then(|(change, left)| Some((change, left.checked_sub(1)?)));
                     let has_called = self.has_stranded_worker.swap(false, Ordering::Relaxed);
                     self.take_over = stranded.on_claim_refused(has_called);
                     if self.take_over {
@@ -308,6 +333,7 @@ impl Candidate {
             }
             tokio::select! {
                 () = &mut shutdown => return,
+                () = aggregators.ledger_changed() => {}
                 () = tokio::time::sleep(CLAIM_INTERVAL) => {}
             }
         }
@@ -337,15 +363,26 @@ impl Candidate {
         }
     }
 
-    /// Serves until a newer coordinator is active or this process shuts down.
-    async fn serve(&self, epoch: Epoch, mut shutdown: impl Future<Output = ()> + Unpin) {
+    /// Serves until a newer coordinator is active, the ledger changes, or this process shuts down. `change` is what has
+    /// happened to the ledger just before.
+    async fn serve(
+        &self,
+        epoch: Epoch,
+        change: Option<LedgerChange>,
+        mut shutdown: impl Future<Output = ()> + Unpin,
+    ) {
         tracing::info!(%epoch, "became the active coordinator");
         let (inbox, messages) = mpsc::channel(HubTask::INBOX_CAPACITY);
         let active = ActiveHub { epoch, inbox };
         let (confirmed_tx, confirmed) = watch::channel(Instant::now());
         let metrics = self.metrics.clone();
         let mut task = HubTask::new(self.ledger.clone(), &active, Some(confirmed), metrics);
-        let heartbeats = send_heartbeats(&self.ledger, epoch, confirmed_tx);
+        let heartbeats = async {
+            tokio::select! {
+                () = send_heartbeats(&self.ledger, epoch, confirmed_tx) => {}
+                () = self.ledger.aggregators.ledger_changed() => {}
+            }
+        };
         tokio::pin!(heartbeats);
         // After a forced takeover, the previous coordinator may have granted leases a moment ago.
         let margin = if self.take_over { ROLE_CONFIRMATION_TTL } else { Duration::ZERO };
@@ -366,6 +403,7 @@ impl Candidate {
                 return;
             }
         }
+        change.into_iter().for_each(|change| task.on_ledger_change(change));
         self.role.send_replace(Role::Active(active.clone()));
         tokio::select! {
             () = task.run(messages, StopSignals { fenced: heartbeats, shutdown }) => {}

@@ -81,7 +81,7 @@ impl FakeLedger {
     }
 
     pub(crate) fn run_record(&self, run: &RunId) -> Arc<RunRecord> {
-        self.inner().state.run(run).unwrap().clone()
+        self.inner().state.run(run).unwrap()
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {

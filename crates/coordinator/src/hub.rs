@@ -1,6 +1,7 @@
 //! The hub: the coordinator's event loop, a single task that owns every worker connection and every run. Other tasks
 //! send it messages, so there are no locks and all events are totally ordered.
 
+mod ended;
 mod presence;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,8 +10,10 @@ use std::time::Duration;
 use multibeam_model::event::EventKind;
 use multibeam_model::link::CoordinatorMessage;
 use multibeam_model::remark::WorkerNotice;
+use multibeam_model::status::RunStatus;
 use multibeam_model::{Epoch, Moment, RunId, WorkerId};
 use multibeam_rt::background::in_background;
+use multibeam_rt::position::LedgerChange;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -27,9 +30,6 @@ use crate::run::{ActiveRun, RunSetup};
 use crate::survivors::PendingResumes;
 use crate::workers::Workers;
 
-/// How many ended runs stay in memory for watchers. Older runs remain in the ledger.
-const MAX_ENDED_RUNS: usize = 32;
-
 const LEASE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The state of an active coordinator.
@@ -40,6 +40,8 @@ pub(crate) struct HubTask {
     inbox: mpsc::Sender<HubMessage>,
     workers: Workers,
     runs: BTreeMap<RunId, ActiveRun>,
+    /// The runs that have ended and left `runs`, the oldest first.
+    ended_statuses: Vec<(RunId, RunStatus)>,
     /// The runs that were dropped before their end.
     abandoned: BTreeSet<RunId>,
     /// Resume requests that wait for survivors (suite processes left from before the resume) to exit.
@@ -79,6 +81,7 @@ impl HubTask {
             inbox: active.inbox.clone(),
             workers: Workers::default(),
             runs: BTreeMap::new(),
+            ended_statuses: Vec::new(),
             abandoned: BTreeSet::new(),
             pending_resumes: PendingResumes::default(),
             ended_runs: broadcast::Sender::new(Self::INBOX_CAPACITY),
@@ -111,6 +114,13 @@ impl HubTask {
             }
         }
         self.activate_queued_runs(now);
+    }
+
+    /// Tells the watchers why their runs have lost results, and makes all workers start again.
+    pub(crate) fn on_ledger_change(&mut self, change: LedgerChange) {
+        self.workers.has_ledger_changed = true;
+        let warning = format!("{change}; this run has only the results that it has now");
+        self.with_every_run(|run| run.warn_once(warning.clone()));
     }
 
     pub(crate) async fn run(
@@ -181,8 +191,7 @@ impl HubTask {
                 self.update_forecast(&run, now);
             }
             HubMessage::TargetClusters { run, target, reply } => {
-                let _ = reply
-                    .send(self.runs.get(&run).and_then(|run| run.target_cluster_names(target)));
+                let _ = reply.send(self.target_cluster_names(&run, target));
             }
             HubMessage::Notice { run, target, notice } => self.with_run(&run, |run| match notice {
                 WorkerNotice::Remark(remark) => run.show_worker_remark(target, remark, false),
@@ -234,7 +243,7 @@ impl HubTask {
                 drop(reply.send(self.ended_runs.subscribe()))
             }
             HubMessage::Watch { run, reply } => {
-                let _ = reply.send(self.runs.get(&run).map(ActiveRun::subscribe));
+                let _ = reply.send(self.subscribe(&run));
             }
         }
     }
@@ -252,6 +261,7 @@ impl HubTask {
     fn add_run(&mut self, setup: RunSetup) {
         let id = setup.run.clone();
         self.abandoned.remove(&id);
+        self.ended_statuses.retain(|(ended, _)| *ended != id);
         let (effects, receiver) = mpsc::unbounded_channel();
         let committer = self.tasks.spawn(committer::commit_effects(
             self.ledger.clone(),
@@ -263,7 +273,7 @@ impl HubTask {
         self.runs.insert(id, ActiveRun::new(setup, EffectSender::new(effects, committer)));
     }
 
-    /// Starts every queued run whose clusters are free. Runs are considered in id order, which is submission order, so
+    /// Starts every queued run whose clusters are free. Runs are considered in the order of their submission, so
     /// none starves.
     fn activate_queued_runs(&mut self, now: Moment) {
         let mut holders: BTreeMap<String, RunId> = BTreeMap::new();
@@ -274,7 +284,9 @@ impl HubTask {
             clusters_without_workers.insert(id.clone(), run.clusters_without_workers().join(", "));
             holders.extend(run.needed_clusters().map(|name| (name.to_owned(), id.clone())));
         }
-        for (id, run) in self.runs.iter_mut().filter(|(_, run)| run.is_queued()) {
+        let mut queued = Vec::from_iter(self.runs.iter_mut().filter(|(_, run)| run.is_queued()));
+        queued.sort_by_key(|(_, run)| run.created_at);
+        for (id, run) in queued {
             let clusters: Vec<String> = run.cluster_names().map(str::to_owned).collect();
             match clusters.iter().find_map(|name| Some((name, holders.get(name)?.clone()))) {
                 Some((cluster, holder)) => {
@@ -373,16 +385,6 @@ impl HubTask {
             run.stop_committing();
         }
         self.activate_queued_runs(now);
-    }
-
-    /// Releases the workers of a run that has ended. The run can still be watched for a while.
-    fn retire_run(&mut self, id: &RunId) {
-        self.release_workers(id, ActiveRun::take_workers);
-        let ended = self.runs.iter().filter(|(_, run)| run.has_published_end());
-        let ended: Vec<RunId> = ended.map(|(id, _)| id.clone()).collect();
-        for old in ended.iter().take(ended.len().saturating_sub(MAX_ENDED_RUNS)) {
-            self.runs.remove(old);
-        }
     }
 
     fn release_workers(

@@ -17,7 +17,7 @@ use multibeam_proto::{LEDGER_OUTAGE_KEY, MAX_MESSAGE_BYTES};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::Replicas;
 use multibeam_rt::trace::InjectTraceContext;
-use tonic::metadata::MetadataValue;
+use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Response, Status, Streaming};
 
 use crate::clock::wall_time;
@@ -48,15 +48,18 @@ impl Ledger {
         self.aggregators.outage().map(|outage| outage.message().to_owned())
     }
 
-    /// Adds to an error for a client that this coordinator cannot reach the ledger, if that is so.
-    pub(crate) fn mark_if_cut_off(&self, mut status: Status) -> Status {
+    /// Adds to an answer for a client which ledger this coordinator has, or that it cannot reach it.
+    pub(crate) fn describe_in(&self, metadata: &mut MetadataMap) {
         if let Some(outage) =
             self.aggregators.outage().filter(|outage| outage.code() == Code::Unavailable)
         {
-            let reason = MetadataValue::from_bytes(outage.message().as_bytes());
-            status.metadata_mut().insert_bin(LEDGER_OUTAGE_KEY, reason);
+            metadata.insert_bin(
+                LEDGER_OUTAGE_KEY,
+                MetadataValue::from_bytes(outage.message().as_bytes()),
+            );
+        } else if let Some(position) = self.aggregators.confirmed_position() {
+            position.write(metadata.as_mut());
         }
-        status
     }
 
     /// Keeps [`Ledger::outage`] current. An empty proposal asks whether the ledger would accept reports.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use multibeam_model::command::{Decision, Refusal};
 use multibeam_model::event::EventKind;
 use multibeam_model::outcome::Verdict;
-use multibeam_model::record::{AttemptRecord, AttemptState, RunRecord, TargetEnd};
+use multibeam_model::record::{AttemptRecord, AttemptState, RunRecord};
 use multibeam_model::{AttemptId, TargetId};
 use multibeam_sched::Input;
 
@@ -104,12 +104,20 @@ pub(crate) fn correct_verdicts(effect: &mut Effect, record: &RunRecord) {
     }
 }
 
-/// Adds an effect's `EndTarget` decisions to `record` before they are committed.
-pub(crate) fn add_target_ends(effect: &Effect, record: &mut RunRecord) {
-    for decision in &effect.decisions {
-        if let Decision::EndTarget { target, verdict, cause, at } = decision {
-            let end = TargetEnd { verdict: *verdict, cause: cause.clone(), at: *at };
-            record.targets.entry(*target).or_default().end.get_or_insert(end);
+/// Gives events the verdicts that the ledger has stored. It does not let a target pass without all its results.
+pub(crate) fn adopt_stored_verdicts(events: &mut [EventKind], record: &RunRecord) {
+    for event in events {
+        match event {
+            EventKind::TargetEnded { target, verdict, cause } => {
+                let end = record.targets.get(target).and_then(|target| target.end.as_ref());
+                if let Some(end) = end.filter(|end| end.verdict > *verdict) {
+                    (*verdict, *cause) = (end.verdict, end.cause.clone());
+                }
+            }
+            EventKind::RunEnded { verdict } => {
+                *verdict = record.list_entry().verdict.into_iter().fold(*verdict, Verdict::max)
+            }
+            _ => {}
         }
     }
 }

@@ -101,10 +101,12 @@ impl RunSetup {
     }
 }
 
-/// A run that is queued, in progress, or recently ended and kept for watchers.
+/// A run that is queued, in progress, or the last one that has ended.
 #[derive(Debug)]
 pub(crate) struct ActiveRun {
     id: RunId,
+    /// When the run was submitted. Its id has only whole seconds.
+    pub(crate) created_at: Timestamp,
     spec: RunSpec,
     expected_durations: ExpectedDurations,
     measured_durations: SpecDurationCollector,
@@ -259,6 +261,7 @@ impl ActiveRun {
                 .collect(),
             scheduler,
             id: run,
+            created_at,
             spec,
             expected_durations,
             measured_durations: SpecDurationCollector::default(),
@@ -316,11 +319,8 @@ impl ActiveRun {
         self.spec.clusters.iter().map(|cluster| cluster.name.as_str())
     }
 
-    /// The names of a target's clusters.
-    pub(crate) fn target_cluster_names(&self, target: TargetId) -> Option<Vec<String>> {
-        let clusters = &self.spec.targets.get(target.0 as usize)?.clusters;
-        let name = |cluster: &u32| self.cluster_name(ClusterId(*cluster)).to_owned();
-        Some(clusters.iter().map(name).collect())
+    pub(crate) fn status(&self) -> &RunStatus {
+        &self.status
     }
 
     /// How long the run's workers may be unresponsive before they count as lost.

@@ -312,6 +312,7 @@ impl Coordinator for CoordinatorService {
         }
         let mut response = Response::new(wire::ListRunsResponse { runs });
         cancelled.write(response.metadata_mut());
+        self.hub.ledger.describe_in(response.metadata_mut());
         Ok(response)
     }
 

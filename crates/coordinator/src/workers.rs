@@ -40,6 +40,8 @@ pub(crate) struct Workers {
     exclusive_since: Moment,
     /// Whether this coordinator cannot use the ledger either.
     pub(crate) is_ledger_down: bool,
+    /// Whether the ledger has changed under the earlier coordinators, so that their workers may rely on what it lacks.
+    pub(crate) has_ledger_changed: bool,
 }
 
 /// A worker that holds a lease.
@@ -109,7 +111,8 @@ impl Workers {
     /// Records that a worker has opened a stream. Returns whether it is admitted with this stream.
     ///
     /// # Errors
-    /// If the worker was declared lost, has restarted under the same id, or already knows a newer coordinator.
+    /// If the worker was declared lost, has restarted under the same id, is from before a change of the ledger, or
+    /// already knows a newer coordinator.
     pub(crate) fn connect(
         &mut self,
         hello: Hello,
@@ -125,6 +128,12 @@ impl Workers {
         {
             return Err(Status::failed_precondition(
                 "this worker was given up; it has to connect again under a new id",
+            ));
+        }
+        if self.has_ledger_changed && !has_just_started && !self.active.contains_key(&hello.worker)
+        {
+            return Err(Status::failed_precondition(
+                "the ledger has changed since this worker started",
             ));
         }
         if hello.epoch > epoch {

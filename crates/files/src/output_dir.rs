@@ -40,6 +40,9 @@ pub enum OutputError {
     /// The file has the results of another run.
     #[error("{} has the results of run {}", .0.display(), .1)]
     OtherRun(PathBuf, String),
+    /// The file is among those of a run, but the run itself lacks it.
+    #[error("{} would be lost, because a new copy of its run does not have it", .0.display())]
+    OnlyCopy(PathBuf),
     /// A file or the record cannot be read or written.
     #[error("cannot write {}", .0.display())]
     Io(PathBuf, #[source] io::Error),

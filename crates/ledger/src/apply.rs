@@ -32,6 +32,7 @@ impl Ledger {
             // `Witness` changes nothing here. The replication layer uses it to compare the replicas' state hashes.
             Command::Witness { .. } => Reply::Done,
             Command::Raise { format } => self.raise_format(*format),
+            Command::Identify { id } => set_once(&mut self.id, *id),
             Command::Learn(measurement) => self.add_measurement(measurement),
             Command::Plan { run, target, planned } => {
                 self.record_initial_forecast(run, *target, *planned)
@@ -40,9 +41,8 @@ impl Ledger {
             Command::Run { run, change } => {
                 let entry = PayloadRef { index };
                 let context = ApplyContext { epoch: self.epoch(), format: self.format, entry };
-                self.hash_cache.invalidate_run(run);
-                match self.runs.get_mut(run) {
-                    Some(run) => apply_change(Arc::make_mut(run), context, change),
+                match self.run_mut(run) {
+                    Some(run) => apply_change(run, context, change),
                     None => Reply::Refused(Refusal::NoSuchRun),
                 }
             }
@@ -58,11 +58,10 @@ impl Ledger {
     ) -> Reply {
         self.advance_applied_index(index);
         let newest = self.epoch();
-        self.hash_cache.invalidate_run(run);
-        match self.runs.get_mut(run) {
+        match self.run_mut(run) {
             None => Reply::Refused(Refusal::NoSuchRun),
             Some(_) if *epoch != newest => Reply::Refused(Refusal::OldEpoch { newest }),
-            Some(run) => attempt::reopen(Arc::make_mut(run), *attempt),
+            Some(run) => attempt::reopen(run, *attempt),
         }
     }
 
@@ -89,15 +88,16 @@ impl Ledger {
 
     /// Deletes runs. Deletes nothing if any of the runs is still in progress.
     fn expire(&mut self, runs: &[RunId]) -> Reply {
-        let existing = || runs.iter().filter_map(|id| self.runs.get(id));
-        if let Some(run) = existing().find(|run| run.ended.is_none()) {
+        let mut unpacked = runs.iter().filter_map(|id| self.runs.get(id));
+        if let Some(run) = unpacked.find(|run| run.ended.is_none()) {
             return Reply::Refused(Refusal::UnderWay { run: run.run.clone() });
         }
-        if existing().next().is_none() {
+        if !runs.iter().any(|run| self.has_run(run)) {
             return Reply::Duplicate;
         }
         for run in runs {
             self.runs.remove(run);
+            self.packed_runs.remove(run);
             self.attachments.remove(run);
             self.hash_cache.invalidate_run(run);
             self.remove_forecasts_and_incidents(run);
@@ -115,7 +115,7 @@ impl Ledger {
     }
 
     fn create_run(&mut self, id: &RunId, spec: &[u8], seed: i64, at: Timestamp) -> Reply {
-        if let Some(run) = self.runs.get(id) {
+        if let Some(run) = self.run(id) {
             let same = run.spec == spec && run.seed == seed;
             return if same { Reply::Duplicate } else { Reply::Refused(Refusal::RunExists) };
         }
@@ -132,6 +132,7 @@ impl Ledger {
             cleaned: Vec::new(),
             parts: Default::default(),
         };
+        self.pack_ended_runs();
         self.runs.insert(id.clone(), Arc::new(run));
         Reply::Done
     }

@@ -31,7 +31,7 @@ impl Ledger {
     /// quota.
     pub fn precheck_attachment(&self, attachment: &Attachment) -> Option<Reply> {
         let Attachment { run, key, version, payload } = attachment;
-        if !self.runs.contains_key(run) {
+        if !self.has_run(run) {
             return Some(Reply::Refused(Refusal::NoSuchRun));
         }
         if self.attachment_slot(run, *key).is_some_and(|old| old.version >= *version) {

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_model::RunId;
+use multibeam_model::binary;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
@@ -55,6 +56,12 @@ impl Ledger {
         if !self.supplement.is_empty() {
             digest.update(self.hash_cache.supplement.unwrap_or_else(|| hash_of(&self.supplement)));
         }
+        if let Some(id) = self.id {
+            digest.update(id.to_le_bytes());
+        }
+        for (id, run) in &self.packed_runs {
+            digest.update(encode(&(run.hash, self.attachments.get(id))));
+        }
         digest.finalize().into()
     }
 
@@ -85,6 +92,5 @@ fn hash_of(value: &impl Serialize) -> Hash {
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(value, Vec::new())
-        .expect("writing to memory cannot fail and every type has a known shape")
+    binary::append(Vec::new(), value)
 }

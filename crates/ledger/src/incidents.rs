@@ -16,7 +16,7 @@ impl Ledger {
     /// Adds an incident, replacing any earlier incident with the same subject. A withdrawal, which says that a problem
     /// is over, removes the earlier incident and is not stored itself.
     pub(crate) fn record_incident(&mut self, run: &RunId, incident: &Incident) -> Reply {
-        if !self.runs.contains_key(run) {
+        if !self.has_run(run) {
             return Reply::Refused(Refusal::NoSuchRun);
         }
         let incidents = &mut Arc::make_mut(&mut self.supplement).incidents;

@@ -19,6 +19,7 @@ mod digest;
 mod incidents;
 pub mod merge;
 pub mod node;
+mod packed;
 mod parts;
 mod payloads;
 pub mod plant;
@@ -42,6 +43,8 @@ use serde::{Deserialize, Serialize};
 
 use attachments::Attachments;
 use digest::HashCache;
+use packed::PackedRun;
+pub use packed::RunSummary;
 pub use snapshot::{SNAPSHOT_FORMAT, SnapshotError};
 use supplement::SupplementalState;
 
@@ -56,7 +59,14 @@ pub struct Ledger {
     members: BTreeMap<NodeId, Member>,
     /// The most recent successful claim to be the active coordinator.
     claim: Option<Claim>,
+    /// The runs that are not packed.
     runs: BTreeMap<RunId, Arc<RunRecord>>,
+    /// A random number that tells this ledger from others (since format 7). The ledger of a single run has none.
+    #[serde(skip)]
+    id: Option<u64>,
+    /// Ended runs, once the ledger has an id.
+    #[serde(skip)]
+    packed_runs: BTreeMap<RunId, Arc<PackedRun>>,
     /// Timing history, forecasts, and incidents (since format 2). They are appended to snapshots and hashes only if not
     /// empty, because earlier versions do not know them.
     #[serde(skip)]
@@ -80,6 +90,8 @@ impl Default for Ledger {
             members: BTreeMap::new(),
             claim: None,
             runs: BTreeMap::new(),
+            id: None,
+            packed_runs: BTreeMap::new(),
             supplement: Arc::default(),
             attachments: Attachments::new(),
             hash_cache: HashCache::default(),
@@ -130,9 +142,9 @@ impl Ledger {
         self.claim.as_ref().map_or(Epoch(0), |claim| claim.epoch)
     }
 
-    /// A run's record, as it is now.
-    pub fn run(&self, id: &RunId) -> Option<&Arc<RunRecord>> {
-        self.runs.get(id)
+    /// The random number that tells this ledger from others, once it has one. A backup has the same.
+    pub fn id(&self) -> Option<u64> {
+        self.id
     }
 
     /// How long specs took in earlier runs, including expired ones.
@@ -148,10 +160,5 @@ impl Ledger {
     /// A run's non-fatal problems, in the order in which they were reported.
     pub fn incidents(&self, run: &RunId) -> &[Incident] {
         self.supplement.incidents.get(run).map_or(&[], Vec::as_slice)
-    }
-
-    /// All runs, by id.
-    pub fn runs(&self) -> impl DoubleEndedIterator<Item = &RunRecord> {
-        self.runs.values().map(Arc::as_ref)
     }
 }

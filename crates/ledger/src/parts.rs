@@ -73,7 +73,9 @@ impl Ledger {
     /// The log indexes of the commands that hold a payload, in order: its parts, if there are any, and then the report
     /// itself.
     pub fn log_indexes_of_payload(&self, payload: PayloadRef) -> Vec<u64> {
-        let parts = self.runs().find_map(|run| run.parts.joined.get(&payload.index));
+        let packed = self.packed_runs.values().map(|run| &run.joined_parts);
+        let mut joined = self.runs.values().map(|run| &run.parts.joined).chain(packed);
+        let parts = joined.find_map(|joined| joined.get(&payload.index));
         parts.into_iter().flatten().copied().chain([payload.index]).collect()
     }
 }

@@ -1,7 +1,6 @@
 //! Lists the log entries whose payloads the ledger still refers to, so that compaction keeps them.
 
-use std::collections::BTreeSet;
-use std::ops::RangeBounds;
+use std::ops::{Bound, RangeBounds};
 
 use multibeam_model::record::RunRecord;
 
@@ -10,12 +9,20 @@ use crate::Ledger;
 impl Ledger {
     /// The indices in `range` of entries that carry payloads the state refers to, in order.
     pub fn payload_log_indexes(&self, range: impl RangeBounds<u64>) -> Vec<u64> {
-        let referenced = self.runs().flat_map(|run| self.referenced_log_indexes(run));
-        referenced
-            .filter(|index| range.contains(index))
-            .collect::<BTreeSet<u64>>()
-            .into_iter()
-            .collect()
+        let from_start = (range.start_bound().cloned(), Bound::Unbounded);
+        let is_in_range = |index: &u64| range.contains(index);
+        let mut indexes = Vec::from_iter(
+            self.runs.values().flat_map(|run| self.referenced_log_indexes(run)).filter(is_in_range),
+        );
+        for (id, run) in &self.packed_runs {
+            indexes.extend(self.all_attachment_log_indexes(id).filter(is_in_range));
+            if from_start.contains(&run.last_payload) {
+                indexes.extend(payload_indexes(&run.unpack()).filter(is_in_range));
+            }
+        }
+        indexes.sort_unstable();
+        indexes.dedup();
+        indexes
     }
 
     /// The log indexes of a run's payloads and attachments, unordered.
@@ -25,7 +32,7 @@ impl Ledger {
 }
 
 /// The log indexes of a run's catalogs, reports, and report parts, unordered.
-fn payload_indexes(run: &RunRecord) -> impl Iterator<Item = u64> + '_ {
+pub(crate) fn payload_indexes(run: &RunRecord) -> impl Iterator<Item = u64> + '_ {
     let catalogs = run.targets.values().filter_map(|target| target.catalog.as_ref());
     let catalogs = catalogs.map(|catalog| catalog.payload);
     // Reports that arrived after their attempt was lost do not affect results, but `run.json` may need them.

@@ -1,15 +1,14 @@
 //! Serializes the ledger's state as a snapshot, for the disk and for replicas that lag behind.
 
-use std::sync::Arc;
-
-use serde::Serialize;
+use multibeam_model::binary;
+use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
 use crate::Ledger;
 
 /// The newest snapshot format that this build reads. It is written only if an older format cannot express the state, so
 /// that members that are not upgraded yet can still read the snapshot.
-pub const SNAPSHOT_FORMAT: u8 = 5;
+pub const SNAPSHOT_FORMAT: u8 = 6;
 
 /// The oldest supported format, which has no timing history.
 const PLAIN_FORMAT: u8 = 2;
@@ -19,6 +18,9 @@ const BASIC_INCIDENTS_FORMAT: u8 = 3;
 
 /// Adds the remaining kinds of incident, but has no attachments.
 const ALL_INCIDENTS_FORMAT: u8 = 4;
+
+/// Adds the attachments, but has neither the ledger's id nor packed runs.
+const ATTACHMENTS_FORMAT: u8 = 5;
 
 const HASH_LEN: usize = 32;
 
@@ -47,27 +49,31 @@ pub enum SnapshotError {
     Hash,
     /// The bytes match their hash, but are not a state.
     #[error("damaged snapshot")]
-    Damaged(#[source] postcard::Error),
+    Damaged(#[source] binary::Error),
 }
 
 impl Ledger {
     /// Encodes a snapshot: the format, a hash, the state, the supplement (timing history, forecasts, and incidents;
-    /// since format 3), and the attachments (since format 5).
+    /// since format 3), the attachments (since format 5), and the id with the packed runs (since format 6).
     pub fn snapshot(&self) -> Vec<u8> {
         let mut bytes = vec![0; BODY_OFFSET];
         let format = match () {
-            () if !self.attachments.is_empty() => SNAPSHOT_FORMAT,
+            () if self.id.is_some() => SNAPSHOT_FORMAT,
+            () if !self.attachments.is_empty() => ATTACHMENTS_FORMAT,
             () if self.supplement.is_empty() => PLAIN_FORMAT,
             () if self.supplement.is_readable_by_first_release() => BASIC_INCIDENTS_FORMAT,
             () => ALL_INCIDENTS_FORMAT,
         };
         bytes[0] = format;
-        bytes = encode(bytes, self);
+        bytes = binary::append(bytes, self);
         if format > PLAIN_FORMAT {
-            bytes = encode(bytes, &self.supplement);
+            bytes = binary::append(bytes, &self.supplement);
         }
         if format > ALL_INCIDENTS_FORMAT {
-            bytes = encode(bytes, &self.attachments);
+            bytes = binary::append(bytes, &self.attachments);
+        }
+        if format > ATTACHMENTS_FORMAT {
+            bytes = binary::append(bytes, &(self.id, &self.packed_runs));
         }
         let hash = Sha256::digest(&bytes[BODY_OFFSET..]);
         bytes[1..BODY_OFFSET].copy_from_slice(&hash);
@@ -89,22 +95,24 @@ impl Ledger {
         if Sha256::digest(body)[..] != *hash {
             return Err(SnapshotError::Hash);
         }
-        let (mut ledger, rest): (Self, _) =
-            postcard::take_from_bytes(body).map_err(SnapshotError::Damaged)?;
+        let mut rest = body;
+        let mut ledger: Self = take(&mut rest)?;
         if format > PLAIN_FORMAT {
-            let (supplement, rest) =
-                postcard::take_from_bytes(rest).map_err(SnapshotError::Damaged)?;
-            ledger.supplement = Arc::new(supplement);
-            if format > ALL_INCIDENTS_FORMAT {
-                ledger.attachments = postcard::from_bytes(rest).map_err(SnapshotError::Damaged)?;
-            }
+            ledger.supplement = take(&mut rest)?;
+        }
+        if format > ALL_INCIDENTS_FORMAT {
+            ledger.attachments = take(&mut rest)?;
+        }
+        if format > ATTACHMENTS_FORMAT {
+            (ledger.id, ledger.packed_runs) = take(&mut rest)?;
         }
         Ok(ledger)
     }
 }
 
-/// Appends an encoded value to bytes.
-fn encode(bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(value, bytes)
-        .expect("writing to memory cannot fail and every type has a known shape")
+/// Decodes a value at the start of `bytes`, and moves past it.
+fn take<T: DeserializeOwned>(bytes: &mut &[u8]) -> Result<T, SnapshotError> {
+    let value;
+    (value, *bytes) = postcard::take_from_bytes(bytes).map_err(SnapshotError::Damaged)?;
+    Ok(value)
 }

@@ -51,7 +51,7 @@ impl Ledger {
         target: TargetId,
         forecast: InitialForecast,
     ) -> Reply {
-        if !self.runs.contains_key(run) {
+        if !self.has_run(run) {
             return Reply::Refused(Refusal::NoSuchRun);
         }
         // After a takeover or a resume, a new forecast covers only the remaining work, so the first forecast is kept.

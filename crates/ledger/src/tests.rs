@@ -64,7 +64,7 @@ impl Fixture {
     }
 
     pub(crate) fn record(&self) -> &multibeam_model::record::RunRecord {
-        self.ledger.run(&run()).expect("the bench made it")
+        self.ledger.runs.get(&run()).expect("the bench made it")
     }
 }
 

@@ -6,6 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::binary;
 use crate::command::DecodeError;
 use crate::ids::{RunId, TargetId};
 use crate::time::Timestamp;
@@ -111,8 +112,7 @@ pub struct OmittedFiles {
 impl Attachment {
     /// Encodes the attachment for the Raft log and the network: the format number, followed by the postcard encoding.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![ATTACHMENT_FORMAT])
-            .expect("writing to memory cannot fail and every type has a known shape")
+        binary::append(vec![ATTACHMENT_FORMAT], self)
     }
 
     /// Whether a log entry is an attachment rather than a command.

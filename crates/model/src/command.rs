@@ -20,7 +20,7 @@ use crate::outcome::{LossCause, NotRunCause, SpecState, Verdict};
 use crate::plan::InitialForecast;
 use crate::time::Timestamp;
 
-pub use encoding::DecodeError;
+pub use encoding::{DecodeError, IDENTITY_FORMAT};
 
 /// A change of the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,6 +91,11 @@ pub enum Command {
         run: RunId,
         /// The incident to record.
         incident: Incident,
+    },
+    /// Gives the ledger of a group of aggregators its id, unless it has one. Since format 7.
+    Identify {
+        /// A random number.
+        id: u64,
     },
 }
 

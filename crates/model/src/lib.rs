@@ -4,6 +4,7 @@
 //! the types for the wire, and [`command::Command::encode`] encodes commands for the ledger.
 
 pub mod attachment;
+pub mod binary;
 pub mod cleanup;
 pub mod command;
 pub mod counted;

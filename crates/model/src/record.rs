@@ -259,6 +259,13 @@ impl RunRecord {
         }
     }
 
+    /// The run's name; empty if its configuration cannot be read.
+    pub fn name(&self) -> String {
+        serde_json::from_slice::<crate::run::RunSpec>(&self.spec)
+            .map(|spec| spec.name)
+            .unwrap_or_default()
+    }
+
     /// A group, if it was ever assigned.
     pub fn group(&self, target: TargetId, group: GroupId) -> Option<&GroupRecord> {
         self.targets.get(&target)?.groups.get(&group)

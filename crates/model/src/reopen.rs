@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::binary;
 use crate::command::DecodeError;
 use crate::ids::{AttemptId, Epoch, RunId};
 
@@ -26,8 +27,7 @@ pub struct ReopenEntry {
 impl ReopenEntry {
     /// Encodes the entry for the Raft log and the network: the format number, followed by the postcard encoding.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![REOPEN_FORMAT])
-            .expect("writing to memory cannot fail and every type has a known shape")
+        binary::append(vec![REOPEN_FORMAT], self)
     }
 
     /// Whether an entry of the log is of this kind.

@@ -17,6 +17,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use http::{HeaderMap, Request, Response};
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::transport::Channel;
@@ -24,6 +25,7 @@ use tower::Service;
 use tower::util::BoxCloneSyncService;
 
 pub use self::takeover::Takeover;
+use crate::position::{MISMATCH_HEADER, Position, Tracker};
 
 /// The response header in which a server that had to forward a call gives the leader's URL, so that the client can call
 /// the leader directly.
@@ -47,6 +49,8 @@ pub struct Endpoints {
     /// The server that gets all calls of this clone, whichever one is in use.
     pinned: Option<usize>,
     takeover: Option<&'static Takeover>,
+    /// What is known of the servers' ledger, if requests depend on it.
+    pub(crate) tracker: Option<Arc<watch::Sender<Tracker>>>,
     /// The channel that `poll_ready` chose for the next call.
     ready: Option<(ChannelId, Transport)>,
 }
@@ -130,7 +134,14 @@ impl Endpoints {
         };
         let servers: Arc<[_]> = servers.map(server).collect();
         assert!(!servers.is_empty(), "a client needs at least one server");
-        Self { servers, current: Arc::default(), pinned: None, takeover: None, ready: None }
+        Self {
+            servers,
+            current: Arc::default(),
+            pinned: None,
+            takeover: None,
+            tracker: None,
+            ready: None,
+        }
     }
 
     /// The same servers, over new connections. A stream that nobody reads, or a large one, delays all other calls on
@@ -170,6 +181,14 @@ impl Endpoints {
     #[must_use]
     pub fn with_takeover(self, takeover: &'static Takeover) -> Self {
         Self { takeover: Some(takeover), ..self }
+    }
+
+    /// Makes each call depend on all that the servers' ledger has confirmed to this client. The owner has to run
+    /// [`crate::replicas::Replicas::monitor`], and to start again after a [`crate::position::LedgerChange`].
+    #[must_use]
+    pub fn tracking_ledger(self) -> Self {
+        let tracker = Tracker::new(self.servers.iter().map(|server| server.url.clone()));
+        Self { tracker: Some(Arc::new(watch::Sender::new(tracker))), ..self }
     }
 
     pub(crate) fn pinned_to(&self, server_index: usize) -> Self {
@@ -292,15 +311,26 @@ impl Service<Request<Body>> for Endpoints {
         ready
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         if let Some(takeover) = self.takeover.filter(|takeover| takeover.applies_to(&request)) {
             self.ready = None;
             return Box::pin(takeover.call(self.clone(), request));
         }
         let (channel_id, mut channel) = self.ready.take().unwrap_or_else(|| self.current_channel());
         let this = self.clone();
+        let basis = self.tracker.as_ref().map(|tracker| tracker.borrow().basis());
+        basis.inspect(|basis| basis.confirmed.write(request.headers_mut()));
         Box::pin(async move {
             let response = channel.call(request).await;
+            if let (Some(tracker), Some(basis), Ok(response)) = (&this.tracker, basis, &response)
+                && let Some(found) = Position::read(response.headers())
+            {
+                let is_mismatch = response.headers().contains_key(MISMATCH_HEADER);
+                tracker.send_if_modified(|tracker| {
+                    tracker.on_answer(channel_id.server_index, basis, found, is_mismatch);
+                    is_mismatch
+                });
+            }
             match &response {
                 Ok(response) => this.follow_response(channel_id, response.headers()),
                 Err(_) => this.on_unreachable(channel_id),

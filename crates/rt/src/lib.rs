@@ -18,6 +18,7 @@ pub mod memory;
 pub mod metrics;
 pub mod packed;
 pub mod pki;
+pub mod position;
 pub mod random;
 pub mod replicas;
 pub mod reverse;

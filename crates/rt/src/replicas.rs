@@ -4,6 +4,7 @@
 //! A call goes to one server after the other, until one answers. So it must be safe to repeat, even concurrently. A
 //! call that every server keeps refusing is an *outage*, which names the reason of each server.
 
+mod ledger;
 mod refusals;
 
 use std::collections::BTreeMap;
@@ -59,7 +60,7 @@ struct PendingUpload<'a>(&'a AtomicU64, u64);
 
 #[derive(Debug, Default)]
 struct Health {
-    /// Whether a check of [`Replicas::monitor`] has ever succeeded.
+    /// Whether a check of [`Replicas::monitor`] has succeeded, since the last [`Replicas::forget_checks`].
     was_checked: bool,
     /// The calls that every server refuses, the oldest first.
     outages: BTreeMap<u64, Status>,
@@ -138,16 +139,30 @@ impl Replicas {
         self.call_until(GiveUp::InOutage, call).await
     }
 
-    /// Repeats `check` forever, so that an outage is noticed even if nothing else is called.
-    pub async fn monitor<T, F>(&self, mut check: impl FnMut(Endpoints) -> F) -> Infallible
+    /// Repeats `check` forever, so that an outage or another ledger is noticed even if nothing else is called.
+    pub async fn monitor<T, F>(&self, check: impl Fn(Endpoints) -> F) -> Infallible
     where
         F: Future<Output = Result<T, Status>>,
     {
-        loop {
-            let _ = self.call_until(GiveUp::Never, &mut check).await;
-            self.health
-                .send_if_modified(|health| !std::mem::replace(&mut health.was_checked, true));
-            sleep(CHECK_INTERVAL).await;
+        self.survey(&check).await;
+
+        let checks = async {
+            loop {
+                let _ = self.call_until(GiveUp::Never, &check).await;
+                self.health
+                    .send_if_modified(|health| !std::mem::replace(&mut health.was_checked, true));
+                sleep(CHECK_INTERVAL).await;
+            }
+        };
+        let surveys = async {
+            loop {
+                sleep(CHECK_INTERVAL).await;
+                self.survey(&check).await;
+            }
+        };
+        tokio::select! {
+            never = checks => never,
+            never = surveys => never,
         }
     }
 
@@ -156,6 +171,11 @@ impl Replicas {
         let mut health = self.health.subscribe();
         // This cannot fail, because `self` holds the sender.
         let _ = health.wait_for(|health| health.was_checked || health.outage().is_some()).await;
+    }
+
+    /// Makes [`Self::first_check`] wait for a new answer.
+    pub fn forget_checks(&self) {
+        self.health.send_modify(|health| health.was_checked = false);
     }
 
     /// The current outage. Its code is `RESOURCE_EXHAUSTED` if the service answers but lacks a resource, such as disk
@@ -214,7 +234,13 @@ impl Replicas {
             let pause = if let Some(index) = next {
                 servers[index].on_ask();
                 let answer = call(self.endpoints.pinned_to(index));
-                pending.push(async move { (index, answer.await) });
+                let conflict = self.ledger_conflict();
+                pending.push(async move {
+                    match conflict {
+                        Some(conflict) => (index, Err(conflict)),
+                        None => (index, answer.await),
+                    }
+                });
                 NEXT_SERVER_DELAY + self.upload_time()
             } else {
                 if let Some(refusals) = self.refusals_of_all(&servers) {

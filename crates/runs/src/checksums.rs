@@ -22,7 +22,7 @@ use crate::snapshots::SNAPSHOTS_DIR;
 
 /// The checksummed files outside target directories. The HTML report, exports, and coverage data are excluded, because
 /// they get rewritten.
-const CHECKSUMMED_FILES: [&str; 10] = [
+pub(crate) const CHECKSUMMED_FILES: [&str; 10] = [
     EXPECTED_JSON,
     RUN_JSON,
     TRIAGE_JSON,

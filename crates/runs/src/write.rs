@@ -66,7 +66,10 @@ impl ResultsWriter<'_> {
         let destination = destination.filter(|destination| {
             default_dir.is_none() || destination.canonicalize().ok() != default_dir
         });
-        let destination = destination.map(Destination::new);
+        let destination = match destination {
+            Some(path) => Some(Destination::new(path, &access, self).await?),
+            None => None,
+        };
         let destination = destination.as_ref();
         let write = |access| async move {
             match (access, destination) {
@@ -76,7 +79,7 @@ impl ResultsWriter<'_> {
                     // Check that the run exists before creating its directory.
                     let summary = fetch::fetch_summary(&client.results, &client.run).await?;
                     let dir_lock = match destination {
-                        Some(destination) => destination.lock(&summary, notices).await?,
+                        Some(destination) => destination.lock(&summary).await?,
                         None => {
                             lock_output_dir(&location.results_dir().join(&client.run), notices)
                                 .await?
@@ -98,7 +101,9 @@ impl ResultsWriter<'_> {
                 }
             }
         };
-        access.retry_on_phase_change(notices, write).await
+        let files = access.retry_on_phase_change(notices, write).await?;
+        destination.into_iter().for_each(Destination::finish);
+        Ok(files)
     }
 
     /// Writes only the HTML report, respecting the lock on the run's directory. Returns the report's path.
@@ -184,9 +189,7 @@ impl ResultsWriter<'_> {
         let ledger = OfflineLedger::open_with_lock(source_lock, self.notices).await?;
         let write_outcome = async {
             let destination_lock = match destination {
-                Some(destination) => {
-                    destination.lock(&ledger.summary().await?, self.notices).await?
-                }
+                Some(destination) => destination.lock(&ledger.summary().await?).await?,
                 None if is_writable(source_lock.path()) => source_lock.clone(),
                 None => return Ok((ledger.summary().await?, source_lock.clone())),
             };
@@ -208,7 +211,7 @@ impl ResultsWriter<'_> {
         destination: &Destination<'_>,
     ) -> Result<ResultFiles, Error> {
         let summary = RunResults::in_directory(run.path().to_owned())?.summary;
-        let destination = &destination.lock(&summary, self.notices).await?;
+        let destination = &destination.lock(&summary).await?;
         clear_checksums_and_error_marker(destination);
         let is_visible =
             |name: &PathBuf| !name.iter().any(|part| part.as_encoded_bytes().starts_with(b"."));

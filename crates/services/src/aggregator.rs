@@ -8,11 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_aggregator::peers::{PeerConfig, Peers};
-use multibeam_aggregator::services::{BackupService, LeaderForwarder, member_routes};
+use multibeam_aggregator::services::{
+    BackupService, LeaderForwarder, PositionLayer, member_routes,
+};
 use multibeam_aggregator::store::{Identity, MemberDirectory, PeerIdentities};
 use multibeam_aggregator::{
-    Aggregator, BootstrapMode, LedgerError, LedgerHandle, Limits, Member, NodeId, Setup,
-    WatchdogSchedule, retention,
+    Aggregator, BootstrapMode, LedgerError, LedgerHandle, Limits, Member, NodeConfig, NodeId,
+    Setup, WatchdogSchedule, retention,
 };
 use multibeam_rt::admin::{Readiness, ReadinessLatch};
 use multibeam_rt::drain::Signals;
@@ -31,7 +33,7 @@ use multibeam_support::notice::Notices;
 use tokio::sync::mpsc;
 
 use crate::lifecycle::{
-    Addresses, DAY, ShutdownReason, install_signal_handlers, shut_down, start_admin_server,
+    Addresses, DAY, ShutdownReason, install_service_signal_handlers, shut_down, start_admin_server,
     watch_certificates, with_ipv4_fallback, write_address_file,
 };
 
@@ -81,7 +83,7 @@ pub async fn serve(
     notices: &Notices,
     abort: fn() -> !,
 ) -> Result<(), Error> {
-    let mut next_start = Some(install_signal_handlers()?);
+    let mut next_start = Some(install_service_signal_handlers()?);
     while let Some(signals) = next_start {
         next_start = serve_until_stopped(&mut settings, signals, notices, abort).await?;
     }
@@ -147,7 +149,8 @@ async fn serve_until_stopped(
         spawner.clone(),
     );
     let role = roles::aggregator().accept_plaintext(plaintext);
-    let layers = (call_metrics, roles::deadlines(), role, ExtractLayer);
+    let position = PositionLayer::new(ledger.clone(), Arc::clone(&peer_identities));
+    let layers = (call_metrics, roles::deadlines(), role, ExtractLayer, position);
     let routes = member_routes(&ledger, forwarder, peer_identities, &backups, &peers);
     watch_certificates(&security, &spawner, &metrics, &readiness);
     let connection_closer = incoming.take_closer();
@@ -215,7 +218,7 @@ async fn wait_for_wrong_founding(ledger: &LedgerHandle, peers: &Peers) -> Error 
             ledger.status().members.iter().any(|member| member.id == stranger && member.votes);
         // A ledger that a restore has stopped is about to be replaced.
         let is_running = ledger.progress_counter().is_some();
-        if votes && is_running && ledger.read(|ledger| ledger.runs().next().is_none()) {
+        if votes && is_running && ledger.runs().is_empty() {
             return Error::input(format!("member {stranger} has another ledger than this aggregator, whose ledger has no runs"))
                 .hint("to extend the group of that member, empty --data here, start with --join instead of --member, and run `multibeam aggregator add`")
                 .hint("for a new group, give all members the same --member list, and either empty directories or the same backup")
@@ -265,7 +268,10 @@ fn open_ledger(
         identity,
         membership,
         peers: Some((peers.clone(), events)),
-        config: Aggregator::config(node),
+        config: NodeConfig {
+            new_ledger_id: Some(multibeam_rt::random::bits()),
+            ..Aggregator::config(node)
+        },
         limits: Limits::default(),
         looks: WatchdogSchedule::default(),
     };

@@ -12,6 +12,7 @@ use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::results_server::ResultsServer;
 use multibeam_proto::workers::workers_server::WorkersServer;
 use multibeam_rt::admin::Readiness;
+use multibeam_rt::drain::Signals;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
@@ -26,8 +27,8 @@ use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
 
 use crate::lifecycle::{
-    Addresses, ShutdownReason, install_signal_handlers, shut_down, start_admin_server,
-    watch_certificates, watch_ledger, with_ipv4_fallback, write_address_file,
+    Addresses, ShutdownReason, shut_down, start_admin_server, watch_certificates, watch_ledger,
+    with_ipv4_fallback, write_address_file,
 };
 
 /// The configuration of a coordinator.
@@ -55,17 +56,18 @@ pub struct Settings {
 pub async fn serve(
     settings: Settings,
     security: Security,
+    mut signals: Signals,
     notices: &Notices,
     start_clients: impl FnOnce(RunClient, String, &Spawner),
 ) -> Result<(), Error> {
-    let mut signals = install_signal_handlers()?;
     let readiness = Readiness::new();
     let (serving, active) = (readiness.latch("serving"), readiness.latch("office"));
     let metrics = Metrics::new("coordinator", env!("CARGO_PKG_VERSION"));
     let admin = start_admin_server(settings.addresses.admin, &readiness, &metrics)?;
     let (mut incoming, address) =
         listen(with_ipv4_fallback(settings.addresses.listen), &security).await?;
-    let aggregator = connect::endpoints_with_security(&settings.aggregator, &security)?;
+    let aggregator =
+        connect::endpoints_with_security(&settings.aggregator, &security)?.tracking_ledger();
     let tasks = TaskGroup::new();
     watch_certificates(&security, &tasks.spawner(), &metrics, &readiness);
     let host = host_name();

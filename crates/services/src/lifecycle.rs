@@ -15,6 +15,7 @@ use multibeam_rt::tls::Security;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::files::write_error;
 use multibeam_support::notice::Notices;
+use tokio::signal::unix::{SignalKind, signal};
 
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -43,8 +44,8 @@ pub(crate) fn write_address_file(address: SocketAddr, file: Option<&Path>) -> Re
     write_result.map_err(|error| write_error(file, error))
 }
 
-/// Reloads certificates when they change, and immediately on SIGHUP, which would otherwise kill the process. Marks the
-/// service unready once its certificate expires, even if its open connections still work.
+/// Reloads certificates when they change, and immediately on SIGHUP. Marks the service unready once its certificate
+/// expires, even if its open connections still work.
 pub(crate) fn watch_certificates(
     security: &Security,
     spawner: &Spawner,
@@ -86,6 +87,17 @@ pub(crate) fn start_admin_server(
 /// When the handlers cannot be installed.
 pub fn install_signal_handlers() -> Result<Signals, Error> {
     Signals::new().map_err(|error| Error::environment("cannot wait for signals").caused_by(error))
+}
+
+/// Like [`install_signal_handlers`], and keeps SIGHUP, which asks for a reload, from ending the process. It is the first
+/// thing that a service does.
+///
+/// # Errors
+/// When the handlers cannot be installed.
+pub fn install_service_signal_handlers() -> Result<Signals, Error> {
+    // The handler stays for the life of the process.
+    drop(signal(SignalKind::hangup()).or_fail(ErrorKind::Environment)?);
+    install_signal_handlers()
 }
 
 #[derive(Debug)]

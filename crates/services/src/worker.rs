@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_kubernetes::pods::write_kubeconfig;
 use multibeam_model::WorkerId;
 use multibeam_rt::admin::Readiness;
 use multibeam_rt::drain::{SignalDebouncer, Signals};
@@ -32,7 +31,7 @@ use multibeam_worker::suite::process::GuardProgram;
 use tokio::sync::watch;
 
 use crate::lifecycle::{
-    DAY, install_signal_handlers, start_admin_server, watch_certificates, watch_ledger,
+    DAY, install_service_signal_handlers, start_admin_server, watch_certificates, watch_ledger,
 };
 use crate::pod_worker::{listen, own_pod, wait_until_abandoned};
 
@@ -89,7 +88,7 @@ pub async fn serve(
     registry: Option<&str>,
     notices: &Notices,
 ) -> Result<(), Error> {
-    let signals = install_signal_handlers()?;
+    let signals = install_service_signal_handlers()?;
     let setup = WorkerSetup::new(settings.suite.is_some(), registry, notices.clone())?;
     // A worker that listens on `accept` skips the per-target set-up, such as fetching the suite, because the connecting
     // `multibeam run` prepares the targets.
@@ -111,7 +110,10 @@ pub async fn serve(
             let security = connect::load_security(&settings.tls)?;
             watch_certificates(&security, &tasks.spawner(), &metrics, &readiness);
             let connect_to = |urls: &[String]| connect::endpoints_with_security(urls, &security);
-            (connect_to(&settings.coordinator)?, connect_to(&settings.aggregator)?)
+            (
+                connect_to(&settings.coordinator)?,
+                connect_to(&settings.aggregator)?.tracking_ledger(),
+            )
         }
     };
     let aggregators = Replicas::new("aggregator", aggregator);
@@ -127,13 +129,7 @@ pub async fn serve(
     let data_dir = settings.data.clone();
     let data_dir = data_dir.unwrap_or_else(|| format!("worker-{}", settings.cluster).into());
     let _lock = lock_data_dir(&data_dir)?;
-    let kubeconfig = match &settings.service_account {
-        Some(token_dir) => {
-            let variable = |name: &str| std::env::var(name).ok();
-            Some(write_kubeconfig(token_dir, &data_dir, variable).or_fail(ErrorKind::Input)?)
-        }
-        None => settings.kubeconfig.clone(),
-    };
+    let kubeconfig = settings.service_account.clone().or(settings.kubeconfig.clone());
     let worker_metrics = WorkerMetrics::default();
     metrics.register(|registry| worker_metrics.register(registry, data_dir.clone()));
     let (stop_count, stop_requests) = watch::channel(0);

@@ -172,7 +172,8 @@ async fn serve(role: &str, host: &str, admin: SocketAddr) -> Result<(), Error> {
                 name: None,
                 take_over: false,
             };
-            coordinator::serve(settings, Security::Plaintext, &notices, |_, _, _| {}).await
+            let signals = multibeam_services::install_service_signal_handlers().unwrap();
+            coordinator::serve(settings, Security::Plaintext, signals, &notices, |_, _, _| {}).await
         }
         "worker" => {
             let settings = worker::Settings {

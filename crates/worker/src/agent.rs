@@ -45,7 +45,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use multibeam_model::link::{CoordinatorMessage, Hello, ORDER_FORMAT, WorkerMessage};
 use multibeam_model::load::AUTO;
 use multibeam_model::{Epoch, WorkerId};
@@ -131,6 +131,9 @@ pub enum AgentError {
     /// reconnect under another id.
     #[error("the coordinator has expired this worker's lease: {0}")]
     GivenUp(String),
+    /// The ledger has been replaced, or has gone back, so it may lack what this worker has stored.
+    #[error("the ledger has changed")]
+    LedgerChanged,
     /// The coordinator refuses the worker permanently.
     #[error("the coordinator refuses this worker: {0}")]
     Refused(String),
@@ -261,6 +264,9 @@ impl Agent {
         prune_timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         // Pruning waits for the first heartbeat reply, by which time the coordinator has named all active runs.
         let mut knows_active_runs = false;
+        let aggregators = self.monitored_aggregators.clone();
+        let mut ledger_changed =
+            std::pin::pin!(OptionFuture::from(aggregators.as_ref().map(Replicas::ledger_changed)));
         let result = loop {
             // A new run may need more frequent heartbeats than the earlier ones.
             let now = tokio::time::Instant::now();
@@ -269,6 +275,7 @@ impl Agent {
             self.config.metrics.set_counts(self.runs.process_count(), self.events.len());
             tokio::select! {
                 _ = &mut shutdown => break Ok(()),
+                Some(()) = &mut ledger_changed, if self.monitored_aggregators.is_some() => break Err(AgentError::LedgerChanged),
                 message = received.recv() => match message {
                     Some(LinkEvent::Message { message, trace_contexts: contexts }) => {
                         let changes_hello = matches!(

@@ -19,9 +19,9 @@ pub fn path() -> PathBuf {
     if let Some(path) = std::env::var_os("MULTIBEAM_BIN") {
         return path.into();
     }
-    // Tests are in target/PROFILE/deps, and programs in target/PROFILE.
+    // Tests are in target/PROFILE/build/PACKAGE/HASH/out, and programs in target/PROFILE.
     let test = std::env::current_exe().unwrap();
-    let path = test.ancestors().nth(2).unwrap().join("multibeam-under-test");
+    let path = test.ancestors().nth(5).unwrap().join("multibeam-under-test");
     assert!(path.is_file(), "no {} (hint: run the tests with cargo test)", path.display());
     path
 }

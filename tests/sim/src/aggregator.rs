@@ -469,7 +469,7 @@ impl World {
                 let Some(node) = &self.nodes[n].node else { return };
                 self.counts.count("read answered");
                 self.rules.check_read(client.floor, node.ledger().applied_index());
-                LedgerResponse::Record(node.ledger().run(&crate::rules::run_id()).cloned())
+                LedgerResponse::Record(node.ledger().run(&crate::rules::run_id()))
             }
             Answer::InOffice(answer) => LedgerResponse::StillActive(answer),
             Answer::NotLeader(hint) => {

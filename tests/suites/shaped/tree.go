@@ -3,6 +3,7 @@ package shaped
 import (
 	"context"
 	"fmt"
+	"math/rand"
 	"os"
 	"regexp"
 	"strconv"
@@ -25,6 +26,7 @@ const (
 var (
 	scale  = number("SHAPED_SCALE", defaultScale)
 	extras = int(number("SHAPED_EXTRA", 0))
+	kib    = int(number("SHAPED_KIB", 0))
 	fails  = pattern("SHAPED_FAIL")
 	skips  = pattern("SHAPED_SKIP")
 )
@@ -88,6 +90,10 @@ func run(ctx context.Context, s spec) {
 	By("waiting as long as the real one takes, scaled down")
 	wait := time.Duration(float64(s.duration) / scale)
 	fmt.Fprintf(GinkgoWriter, "%s of %s\n", wait, s.duration)
+	// Lines of 128 bytes, which compress about as well as those of real specs.
+	for i := 0; i < 8*kib; i++ {
+		fmt.Fprintf(GinkgoWriter, "I0104 12:00:00.%06d 17 util.go:%03d] %-90s\n", rand.Intn(1e6), rand.Intn(1e3), fmt.Sprintf("Waiting for pod test-%x", rand.Int31()))
+	}
 	select {
 	case <-ctx.Done():
 		Fail("interrupted: " + ctx.Err().Error())

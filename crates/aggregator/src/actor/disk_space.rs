@@ -98,6 +98,7 @@ pub(crate) fn is_large_command(command: &Command) -> bool {
         | Command::Learn(_)
         | Command::Witness { .. }
         | Command::Raise { .. }
+        | Command::Identify { .. }
         | Command::Plan { .. }
         | Command::Note { .. } => false,
     }

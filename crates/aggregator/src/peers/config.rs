@@ -70,7 +70,7 @@ impl PeerConfig {
             node,
             group: group.into(),
             address: address.into(),
-            reads: multibeam_model::record::SKIP_RETRY_FORMAT,
+            reads: multibeam_model::command::IDENTITY_FORMAT,
             acquaintances: Arc::new(identities),
             limits: PeerLimits::default(),
             timing: PeerTiming::default(),

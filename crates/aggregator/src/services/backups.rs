@@ -77,12 +77,8 @@ impl BackupService {
                 .collect(),
             coordinator: ledger.claim().map(|claim| claim.coordinator.clone()),
             epoch: ledger.epoch().0,
-            runs: ledger.runs().count() as u64,
-            unfinished: ledger
-                .runs()
-                .filter(|run| run.ended.is_none())
-                .map(|run| run.run.to_string())
-                .collect(),
+            runs: ledger.runs().len() as u64,
+            unfinished: ledger.unfinished_runs().map(ToString::to_string).collect(),
         })
     }
 
@@ -170,7 +166,7 @@ impl Backups for BackupService {
             return Err(Status::unavailable("this aggregator has not joined a group yet"));
         }
         let (chunks, stream) = mpsc::channel(MAX_BUFFERED_CHUNKS);
-        let runs = Some(backup.ledger.runs().count() as u64);
+        let runs = Some(backup.ledger.runs().len() as u64);
         self.spawner.spawn_until_drain("backup", async move {
             let out = BufWriter::with_capacity(CHUNK_BYTES, Download(chunks.clone()));
             let written = blocking(move || backup.write(identity, out)).await;

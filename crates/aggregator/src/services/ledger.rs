@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use multibeam_ledger::RunSummary;
 use multibeam_model::attachment::Attachment;
 use multibeam_model::command::{Change, Command, Reply};
 use multibeam_model::link::SessionFact;
 use multibeam_model::record::RunRecord;
-use multibeam_model::run::RunSpec;
 use multibeam_model::{Epoch, RunId, TargetId};
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::ledger_server::Ledger;
@@ -19,6 +19,7 @@ use tonic::{Request, Response, Status};
 
 use super::clusters::{ClusterNameCache, cluster_of_change};
 use super::forward::{LeaderForwarder, handle_or_forward};
+use super::verdicts::correct_verdict;
 use super::{chunk, ledger_error_to_status};
 use crate::error::LedgerError;
 use crate::handle::LedgerHandle;
@@ -73,7 +74,12 @@ impl LedgerService {
             Ok(command) => authorize(&command).map(|()| self.storable_entry(command, bytes)),
             Err(error) => Err(LedgerError::Command(error)),
         };
-        let entries = commands.into_iter().map(decode).collect::<Result<_, _>>()?;
+        let mut entries = commands.into_iter().map(decode).collect::<Result<Vec<_>, _>>()?;
+        for (command, bytes) in &mut entries {
+            if correct_verdict(&self.ledger, command).await? {
+                *bytes = command.encode().into();
+            }
+        }
         self.ledger.propose_with_encodings(entries).await.map(encode_replies)
     }
 
@@ -102,7 +108,7 @@ impl LedgerService {
         };
         let (cluster, spec) = self.ledger.read(|ledger| {
             let record = ledger.run(run);
-            let cluster = record.and_then(|record| cluster_of_change(record, change));
+            let cluster = record.as_ref().and_then(|record| cluster_of_change(record, change));
             // Cluster names come from the run's configuration, which never changes, so copy it only on a cache miss.
             let spec = record.filter(|_| !self.cluster_names.contains(run));
             (cluster, spec.map(|record| record.spec.clone()))
@@ -251,8 +257,8 @@ impl Ledger for LedgerService {
     ) -> Result<Response<wire::ListRunsResponse>, Status> {
         let stale = request.into_inner().stale;
         self.ensure_current(stale).await?;
-        let row = |record: &RunRecord| (run_row(record), record.cancelled.is_some());
-        let mut rows = self.ledger.read(|ledger| Vec::from_iter(ledger.runs().map(row)));
+        let row = |run: RunSummary| (run_row(&run), run.entry.cancelled);
+        let mut rows = Vec::from_iter(self.ledger.runs().into_iter().map(row));
         rows.sort_by_key(|(run, _)| run.created_ns);
         let (runs, cancelled): (_, Vec<_>) = rows.into_iter().unzip();
         let mut response = with_stale_flag(wire::ListRunsResponse { runs }, stale);
@@ -303,10 +309,13 @@ fn cluster_name(peer: &Peer) -> Option<String> {
 }
 
 /// Rejects the commands that only the Raft leader may propose: state hash checks (`Witness`), format upgrades
-/// (`Raise`), and the deletion of old runs (`Expire`). Coordinators may propose all others.
+/// (`Raise`), the ledger's id (`Identify`), and the deletion of old runs (`Expire`). Coordinators may propose all others.
 fn authorize_proposal(command: &Command) -> Result<(), LedgerError> {
     match command {
-        Command::Witness { .. } | Command::Raise { .. } | Command::Expire { .. } => {
+        Command::Witness { .. }
+        | Command::Raise { .. }
+        | Command::Identify { .. }
+        | Command::Expire { .. } => {
             let reason = "only aggregators may propose this command".to_owned();
             Err(LedgerError::Forbidden { reason })
         }
@@ -319,9 +328,7 @@ fn authorize_proposal(command: &Command) -> Result<(), LedgerError> {
     }
 }
 
-fn run_row(record: &RunRecord) -> wire::RunRow {
-    let summary = record.list_entry();
-    let spec = serde_json::from_slice::<RunSpec>(&record.spec);
+fn run_row(RunSummary { entry: summary, name, .. }: &RunSummary) -> wire::RunRow {
     let state = match (summary.ended, summary.cancelled) {
         (Some(_), _) => wire::RunState::Ended,
         (None, true) => wire::RunState::Cancelling,
@@ -329,9 +336,10 @@ fn run_row(record: &RunRecord) -> wire::RunRow {
     };
     let verdict = summary.verdict.filter(|_| summary.ended.is_some());
     wire::RunRow {
-        run: summary.run.0,
-        name: spec.map(|spec| spec.name).unwrap_or_default(),
+        run: summary.run.0.clone(),
+        name: name.clone(),
         created_ns: summary.created.0,
+        ended_ns: summary.ended.map(|ended| ended.0),
         state: state.into(),
         verdict: verdict.map(|verdict| wire::Verdict::from(verdict).into()),
         waits_for: None,

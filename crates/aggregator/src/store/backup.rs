@@ -11,6 +11,7 @@ use multibeam_ledger::node::disk::{HardState, LogEntry, LogStart, NodeId, ReadLo
 use super::StoreError;
 use super::backup_format::{self, Frame, Header, Trailer, bad_backup};
 use super::check::{Report, Summary};
+use super::dir::io_error;
 use super::disk::{Disk, Identity};
 use super::durable::Store;
 use super::engine::{self, Batch};
@@ -104,7 +105,7 @@ impl<L: ReadLog> LiveBackup<L> {
 /// use [`super::recover_as_single_member`].
 ///
 /// # Errors
-/// If the directory is not empty, the backup is damaged or incomplete, or the storage fails.
+/// If the directory is not empty, the backup is damaged or incomplete, `as_node` is no member, or the storage fails.
 pub fn restore(
     input: impl Read,
     dir: &Path,
@@ -133,8 +134,24 @@ pub fn restore(
     if let Some(problem) = report.findings.into_iter().next() {
         return Err(StoreError::Damaged { dir: dir.to_owned(), what: problem });
     }
+    if let Some(node) = as_node
+        && let Some(members) = store.members()?.filter(|members| !members.contains_key(&node))
+    {
+        drop(store);
+        empty_directory(dir).map_err(|error| io_error("empty", dir, error))?;
+        let members = Vec::from_iter(members.keys().map(ToString::to_string)).join(", ");
+        return Err(StoreError::NoMember { node: node.0, members });
+    }
     store.end_restore()?;
     Ok(report.summary)
+}
+
+/// The directory itself stays, because it may be a mount point.
+fn empty_directory(dir: &Path) -> io::Result<()> {
+    fs::read_dir(dir)?.try_for_each(|entry| match entry?.path() {
+        path if path.is_dir() => fs::remove_dir_all(path),
+        path => fs::remove_file(path),
+    })
 }
 
 /// The data read from a backup so far.

@@ -12,6 +12,7 @@
 use std::io::{self, Read, Write};
 
 use multibeam_ledger::node::disk::{HardState, LogEntry, LogStart, SnapshotBase};
+use multibeam_model::binary;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -211,8 +212,7 @@ fn checksum(digest: &Sha256) -> [u8; CHECKSUM_BYTES] {
 }
 
 fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_extend(value, Vec::new())
-        .expect("writing to memory cannot fail and every type has a known shape")
+    binary::append(Vec::new(), value)
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {

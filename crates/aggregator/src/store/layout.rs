@@ -13,6 +13,7 @@
 use std::ops::RangeInclusive;
 
 use super::metadata::RootRecord;
+use multibeam_model::binary;
 use sha2::{Digest, Sha256};
 
 /// The maximum size of one stored value. It keeps a leaf of sled's tree, which holds up to 17 values, below 128 KiB.
@@ -69,8 +70,7 @@ pub(super) fn padding_keys() -> impl Iterator<Item = Key> {
 }
 
 pub(super) fn encode_record(record: &RootRecord) -> Vec<u8> {
-    let body = postcard::to_extend(record, vec![0; CHECKSUM_BYTES]);
-    let mut bytes = body.expect("writing to memory cannot fail and every type has a known shape");
+    let mut bytes = binary::append(vec![0; CHECKSUM_BYTES], record);
     let sum = checksum(ROOT_RECORD_POSITION.0, ROOT_RECORD_POSITION.1, &bytes[CHECKSUM_BYTES..]);
     bytes[..CHECKSUM_BYTES].copy_from_slice(&sum);
     bytes

@@ -2,12 +2,16 @@
 
 use std::path::Path;
 
+use multibeam_ledger::node::disk::{HardState, LogWrite};
+use multibeam_model::binary;
 use sha2::{Digest as _, Sha256};
 
 use super::disk::{Disk as _, Identity};
 use super::durable::Store;
 use super::regroup::Members;
 use super::{PeerIdentities, StoreError, replacement};
+
+const MAX_SKIPPED_TERMS: u64 = 1 << 16;
 
 /// The open directory of a member.
 #[derive(Debug)]
@@ -34,7 +38,7 @@ impl MemberDirectory {
         founders: Option<&Members>,
         named: Option<&Members>,
     ) -> Result<Self, StoreError> {
-        replacement::finish(dir)?;
+        let is_replaced = replacement::finish(dir)?;
         let mut store = Store::open(dir)?;
         if store.identity().is_some_and(|owner| owner != *identity) {
             // This start is going to fail, and must not count as the first one.
@@ -54,10 +58,16 @@ impl MemberDirectory {
                 members.clone_from(named);
             }
             let record = &store.metadata.root_record;
-            origin = Some(derive_origin(
-                members,
-                (record.last, record.terms.last().map_or(record.base.term, |(_, term)| *term)),
-            ));
+            let last_entry =
+                (record.last, record.terms.last().map_or(record.base.term, |(_, term)| *term));
+            // A sole member need not agree with any other, so each copy of it can have its own origin.
+            origin = Some(match members.len() {
+                1 => multibeam_rt::random::bits(),
+                _ => derive_origin(members, last_entry),
+            });
+        }
+        if is_replaced || origin.is_some() {
+            skip_terms(&mut store)?;
         }
         let identities = PeerIdentities::open(dir)?;
         if store.identity().is_none() {
@@ -69,11 +79,18 @@ impl MemberDirectory {
     }
 }
 
+/// Moves on by a random number of Raft terms. The directory may be an older copy, and clients recognize that by the terms
+/// of its new entries, which must therefore differ from those that the original went on with. In a running group, this
+/// would depose the leader.
+fn skip_terms(store: &mut Store) -> Result<(), StoreError> {
+    let stored = store.metadata.root_record.hard;
+    let term = stored.term + 1 + multibeam_rt::random::bits() % MAX_SKIPPED_TERMS;
+    let hard = Some(HardState { term, vote: 0, ..stored });
+    store.write(&LogWrite { entries: Vec::new(), hard, sync: true })
+}
+
 /// An origin on which members agree without having met, if their logs end with the same index and term.
 fn derive_origin(members: &Members, last_entry: (u64, u64)) -> u64 {
-    let bytes = postcard::to_extend(&(members, last_entry), Vec::new());
-    let digest = Sha256::digest(
-        bytes.expect("writing to memory cannot fail and every type has a known shape"),
-    );
+    let digest = Sha256::digest(binary::append(Vec::new(), &(members, last_entry)));
     u64::from_le_bytes(*digest.first_chunk().expect("a SHA-256 has 32 bytes"))
 }

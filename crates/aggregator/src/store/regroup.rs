@@ -45,7 +45,7 @@ impl Store {
                 ledger.apply(index, &command);
             }
         }
-        Ok(ledger.runs().filter(|run| run.ended.is_none()).map(|run| run.run.clone()).collect())
+        Ok(ledger.unfinished_runs().cloned().collect())
     }
 
     /// Makes this store one of a group in which all of `members` vote. Each of them needs the same change.

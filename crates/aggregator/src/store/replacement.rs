@@ -95,11 +95,12 @@ impl Drop for Replacement {
     }
 }
 
-/// Completes a replacement that was decided, and deletes one that was not.
-pub(super) fn finish(dir: &Path) -> Result<(), StoreError> {
+/// Completes a replacement that was decided, and deletes one that was not. Returns whether it was decided.
+pub(super) fn finish(dir: &Path) -> Result<bool, StoreError> {
     let (prepared, decided) = (dir.join(PREPARED), dir.join(REPLACEMENT));
-    if !prepared.exists() && !decided.exists() {
-        return Ok(());
+    let is_decided = decided.exists();
+    if !prepared.exists() && !is_decided {
+        return Ok(false);
     }
     let _lock = DataDirectory::open_restored(dir)?;
     for name in PARTS {
@@ -112,7 +113,7 @@ pub(super) fn finish(dir: &Path) -> Result<(), StoreError> {
         }
     }
     remove_directory(&prepared)?;
-    remove_directory(&decided)
+    remove_directory(&decided).map(|()| is_decided)
 }
 
 #[cfg(test)]

@@ -144,8 +144,11 @@ async fn a_shutdown_finishes_what_was_proposed_and_frees_the_store() {
 
     let restarted = Aggregator::start_standalone(Store::open(temp.path()).unwrap()).unwrap();
     assert_eq!(restarted.runs(), handle.runs());
-    let records =
-        |handle: &LedgerHandle| handle.read(|ledger| ledger.runs().cloned().collect::<Vec<_>>());
+    let records = |handle: &LedgerHandle| {
+        handle.read(|ledger| {
+            Vec::from_iter(ledger.runs().iter().map(|run| ledger.run(&run.entry.run)))
+        })
+    };
     assert_eq!(records(&restarted), records(&handle));
     assert_eq!(restarted.propose(vec![create("r07", b"x")]).await.unwrap(), [Reply::Duplicate]);
     let other = restarted.propose(vec![create("r07", b"y")]).await.unwrap();

@@ -100,14 +100,11 @@ fn a_backup_round_trips() {
     assert_eq!(store.identity(), Some(identity()));
     drop(store);
     assert!(matches!(restore(&bytes[..], &new, None), Err(StoreError::NotEmpty { .. })));
-    let other = temp.path().join("other");
-    restore(&bytes[..], &other, Some(NodeId(7))).unwrap();
-    assert_eq!(Store::open(&other).unwrap().identity().unwrap().node, NodeId(7));
     // The restored store accepts new writes.
-    let mut store = Store::open(&other).unwrap();
+    let mut store = Store::open(&new).unwrap();
     store.write(&write(LAST + 1..=LAST + 3)).unwrap();
     drop(store);
-    assert_eq!(check(&other).unwrap().summary.last, LAST + 3);
+    assert_eq!(check(&new).unwrap().summary.last, LAST + 3);
 }
 
 #[test]

@@ -79,7 +79,7 @@ fn child() {
     let ((seed, _), before) = incarnations.split_last().unwrap();
     let (mut model, _) = replay(before);
     let mut disk = Store::open(dir).unwrap();
-    for number in 0.. {
+    for number in 0..usize::MAX {
         model.step(&step(*seed, number), &mut disk);
         println!("\ndone {number}");
     }

@@ -305,3 +305,31 @@ async fn the_followed_log_shows_what_is_sealed_and_ends_with_the_target() {
     assert!(stream.message().await.unwrap().unwrap().lines[0].contains("failed"));
     assert!(stream.message().await.unwrap().is_none());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_target_is_not_complete_without_all_its_results_whatever_the_coordinator_says() {
+    for (state, verdict) in [("passed", Verdict::Passed), ("failed", Verdict::Failed)] {
+        let mut served = serve().await;
+        propose_ok(&served.ledger, setup_commands()).await;
+        propose_ok(
+            &served.ledger,
+            vec![hand_out(0, 1, 1), report(0, 1, 0, 0, state), hand_out(1, 1, 2)],
+        )
+        .await;
+        let end = decide(Decision::EndTarget {
+            target: TARGET,
+            verdict,
+            cause: None,
+            at: Timestamp(START),
+        });
+        served
+            .ledger_client
+            .propose(wire::ProposeRequest { commands: vec![end.encode().into()] })
+            .await
+            .unwrap();
+        let end = served.ledger.run_record(&run()).unwrap().targets[&TARGET].end.clone().unwrap();
+        assert_eq!(end.verdict, Verdict::Incomplete);
+        let cause = end.cause.unwrap().to_string();
+        assert!(cause.contains("the ledger lacks the results of 3 specs"), "{cause}");
+    }
+}

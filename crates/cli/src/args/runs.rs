@@ -58,7 +58,8 @@ pub struct ResultsArgs {
     /// Print the summary as Markdown, to paste into a ticket.
     #[arg(long, conflicts_with = "json")]
     pub markdown: bool,
-    /// Write the files to this directory instead of the run's own.
+    /// Write the files to this directory instead of the run's own. They replace the copy of another run only if
+    /// that is unchanged, and all of it can be copied again.
     #[arg(short = 'o', long, visible_alias = "output", value_name = "DIR")]
     pub to: Option<PathBuf>,
 }

@@ -1,8 +1,8 @@
 //! `multibeam coordinator`: starts a coordinator service, and optionally its web UI.
 
 use multibeam_runs::grpc::connect;
-use multibeam_services::Addresses;
 use multibeam_services::coordinator::{Settings, serve};
+use multibeam_services::{Addresses, install_service_signal_handlers};
 use multibeam_support::location::{Location, Tls};
 use multibeam_web::{WebDataSource, WebServer};
 
@@ -12,6 +12,7 @@ use crate::notices::stderr_notices;
 
 /// Runs a coordinator until it is asked to stop.
 pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
+    let signals = install_service_signal_handlers()?;
     let security = connect::load_security(&(&args.tls).into())?;
     // Bind the web UI's address first. If binding fails, this coordinator exits before it has replaced the active one.
     let web_server = match args.web {
@@ -27,7 +28,7 @@ pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
         name: args.name,
         take_over: args.take_over,
     };
-    serve(settings, security, &stderr_notices(), |service, url, spawner| {
+    serve(settings, security, signals, &stderr_notices(), |service, url, spawner| {
         if let Some(web_server) = web_server {
             let location = Location { results: None, endpoint: Some(vec![url]), tls };
             web_server.serve(

@@ -209,7 +209,11 @@ async fn a_verdict_is_no_better_than_what_the_ledger_has() {
         let record = fixture.ledger.run_record(&"r".into());
         let end = record.targets[&TARGET].end.as_ref().map(|end| end.verdict);
         assert_eq!(end, Some(expected));
-        assert_eq!(fixture.ledger.run_read_count(), 1, "one read serves both verdicts");
+        assert_eq!(
+            fixture.ledger.run_read_count(),
+            2,
+            "both verdicts share the reads before and after"
+        );
     }
 }
 

@@ -458,3 +458,50 @@ async fn a_worker_may_upload_catalogs_only_for_targets_of_its_cluster() {
     assert_eq!(code(worker("a"), "r", 1).await, Err(Code::NotFound));
     assert_eq!(code(worker("a"), "other", 0).await, Err(Code::NotFound));
 }
+
+#[tokio::test]
+async fn queued_runs_start_in_the_order_of_their_submission() {
+    let mut hub = hub();
+    for (run, at) in [("busy", 0), ("z", 1), ("a", 2)] {
+        hub.start_run(RunSetup { created_at: Timestamp(at), ..run_setup(run, &["a"]) }, Moment(0))
+            .unwrap();
+    }
+    hub.handle(HubMessage::Abandon { run: "busy".into() });
+    assert_eq!(
+        ["z", "a"].map(|run| hub.runs[&run.into()].blocking_run()),
+        [None, Some("z".into())]
+    );
+}
+
+#[tokio::test]
+async fn of_earlier_runs_only_the_status_stays() {
+    let mut hub = hub();
+    for number in 0..40 {
+        let run = RunId(number.to_string());
+        start_run(&mut hub, &run.0, &["a"]);
+        let events =
+            vec![EventKind::RunEnded { verdict: multibeam_model::outcome::Verdict::Passed }];
+        hub.handle(HubMessage::Committed {
+            run,
+            outcome: CommitOutcome { events, ..CommitOutcome::default() },
+        });
+    }
+    assert_eq!(Vec::from_iter(hub.runs.keys()), [&"39".into()]);
+    assert!(hub.subscribe(&"7".into()).unwrap().status.verdict.is_some());
+    assert_eq!(hub.target_cluster_names(&"7".into(), TargetId(0)).unwrap(), ["a"]);
+    assert!(hub.subscribe(&"6".into()).is_none());
+}
+
+#[tokio::test]
+async fn after_a_change_of_the_ledger_only_workers_that_have_started_again_are_admitted() {
+    let mut hub = hub();
+    hub.workers.has_ledger_changed = true;
+    assert_eq!(
+        listen(&mut hub, "old").try_recv().unwrap().unwrap_err().code(),
+        Code::FailedPrecondition
+    );
+    let (hello, (sender, _stream)) =
+        (Hello { epoch: Epoch(0), ..sample_hello("a") }, mpsc::channel(8));
+    hub.handle(HubMessage::Connected { hello, ledger_outage: None, stream: 1, sender });
+    assert_eq!(sent(&mut listen(&mut hub, "w")), [CoordinatorMessage::Welcome { epoch: Epoch(1) }]);
+}

@@ -217,12 +217,19 @@ impl ActiveRun {
         catalog: &Catalog,
         mut priority_order: BTreeMap<GroupId, u32>,
     ) {
-        let clusters = self.spec.targets.get(target.0 as usize).map(|target| target.clusters.len());
-        if clusters == Some(1) && self.spec.limits.concurrency.per_cluster == Some(1) {
+        if self.runs_one_spec_at_a_time(target) {
             priority_order =
                 catalog.selected_groups().map(|group| (GroupId(group.0), group.0)).collect();
         }
         self.scheduler.set_priorities(target, priority_order);
+    }
+
+    fn runs_one_spec_at_a_time(&self, target: TargetId) -> bool {
+        let clusters = self.spec.targets.get(target.0 as usize).map(|target| &target.clusters[..]);
+        let Some(&[index]) = clusters else { return false };
+        let cluster = &self.spec.clusters[index as usize];
+        (cluster.workers, cluster.processes) == (1, 1)
+            || self.spec.limits.concurrency.per_cluster == Some(1)
     }
 
     /// Warns of settings that are hard-coded in the suite. In a certified run, only arguments should change its

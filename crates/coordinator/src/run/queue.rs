@@ -62,7 +62,10 @@ impl ActiveRun {
             self.unready_workers.remove(worker);
             self.stop_tracking_heartbeats(worker);
             self.feed_scheduler(Input::WorkerStopped { worker: worker.clone() }, now);
-            self.feed_scheduler(Input::ClusterReady { cluster, ready: true }, now);
+            self.feed_scheduler(
+                Input::ClusterReady { cluster, ready: true, detail: String::new() },
+                now,
+            );
         }
         unneeded.into_keys().collect()
     }

@@ -64,7 +64,7 @@ impl ActiveRun {
     }
 
     /// Shows a warning, unless it was already shown.
-    pub(super) fn warn_once(&mut self, message: String) {
+    pub(crate) fn warn_once(&mut self, message: String) {
         if !self.status.warnings.contains(&message) {
             self.publish(EventKind::Warning { message });
         }

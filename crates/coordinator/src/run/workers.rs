@@ -198,6 +198,6 @@ impl ActiveRun {
         } else if !(self.disrupted_clusters.remove(&cluster) && ready) {
             self.publish(EventKind::ClusterReady { cluster, ready, detail: detail.to_owned() });
         }
-        self.feed_scheduler(Input::ClusterReady { cluster, ready }, now);
+        self.feed_scheduler(Input::ClusterReady { cluster, ready, detail: detail.to_owned() }, now);
     }
 }

@@ -22,9 +22,15 @@ impl CoordinatorService {
         let subscription =
             self.hub.ask(|reply| HubMessage::Watch { run: run.clone(), reply }).await?;
         subscription.ok_or_else(|| {
-            self.hub.ledger.mark_if_cut_off(Status::not_found(format!(
-                "run {run} is not running (hint: `multibeam runs` lists all runs)"
-            )))
+            let reason = match self.hub.aggregators().last_ledger_change() {
+                None => " (hint: `multibeam runs` lists all runs)".to_owned(),
+                Some(change) => format!(
+                    ", and {change} (hint: if `multibeam runs` does not list it, submit it again)"
+                ),
+            };
+            let mut status = Status::not_found(format!("run {run} is not running{reason}"));
+            self.hub.ledger.describe_in(status.metadata_mut());
+            status
         })
     }
 

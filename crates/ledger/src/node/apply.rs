@@ -60,13 +60,12 @@ impl<L: ReadLog> Node<L> {
         {
             return Err(NodeError::Diverged { index: checked_index });
         }
-        let expired = match &command {
-            Command::Expire { runs } => runs.iter().flat_map(|id| self.ledger.run(id)).collect(),
-            _ => Vec::new(),
-        };
-        let expired = Vec::from_iter(
-            expired.into_iter().flat_map(|run| self.ledger.referenced_log_indexes(run)),
-        );
+        let mut expired = Vec::new();
+        if let Command::Expire { runs } = &command {
+            for run in runs.iter().filter_map(|id| self.ledger.run(id)) {
+                expired.extend(self.ledger.referenced_log_indexes(&run));
+            }
+        }
         let reply = self.ledger.apply(index, &command);
         if reply == Reply::Done {
             self.expired_payloads.extend(expired);
@@ -132,6 +131,17 @@ impl<L: ReadLog> Node<L> {
         if self.is_leader() {
             self.pending_leader_commands.push(Command::Witness { index, hash });
         }
+    }
+
+    /// The index and the term of the last entry that was applied.
+    pub fn last_applied(&self) -> (u64, u64) {
+        self.raw_node.store().applied_index_and_term()
+    }
+
+    /// Whether this node has applied an entry with this index and term. The term of a compacted entry is taken on trust.
+    pub fn has_applied(&self, index: u64, term: u64) -> bool {
+        index <= self.last_applied().0
+            && self.raw_node.store().term_at(index).is_none_or(|stored| stored == term)
     }
 
     /// The addresses of all other members.

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use multibeam_model::command::{Command, DecodeError};
-use multibeam_model::record::SKIP_RETRY_FORMAT;
+use multibeam_model::command::{Command, DecodeError, IDENTITY_FORMAT};
 
 use super::disk::{DiskContents, HardState, LogStart, Membership, NodeId, SnapshotBase};
 use super::members::Member;
 use crate::Ledger;
 
-/// A node's configuration. It is the same for all members, except for `id` and `boot`.
+/// A node's configuration. It is the same for all members, except for `id`, `boot`, and `new_ledger_id`.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
     /// Which member this is.
@@ -19,6 +18,8 @@ pub struct NodeConfig {
     /// A number that differs each time this member starts, so that replies to reads from before a restart can be
     /// ignored.
     pub boot: u64,
+    /// The id that this member, as the leader, gives a ledger without one. `None` for the ledger of a single run.
+    pub new_ledger_id: Option<u64>,
     /// The election timeout in ticks, chosen at random from this range each time. A range with a single value makes the
     /// node deterministic.
     pub election_ticks: std::ops::Range<u32>,
@@ -72,6 +73,7 @@ impl NodeConfig {
         Self {
             id,
             boot,
+            new_ledger_id: None,
             election_ticks: 12..24,
             heartbeat_ticks: 2,
             office_silence: COORDINATOR_TIMEOUT,
@@ -80,7 +82,7 @@ impl NodeConfig {
             trailing: TRAILING_ENTRIES,
             trailing_most: MAX_TRAILING_ENTRIES,
             witness_every: COMPARE_STATES_EVERY,
-            codec: Codec { reads: SKIP_RETRY_FORMAT, decode: Command::decode },
+            codec: Codec { reads: IDENTITY_FORMAT, decode: Command::decode },
             log: |_, _| {},
         }
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use multibeam_model::Epoch;
-use multibeam_model::command::Command;
+use multibeam_model::command::{Command, IDENTITY_FORMAT};
 use raft::eraftpb::{Entry, EntryType};
 
 use super::Node;
@@ -42,13 +42,22 @@ impl<L: ReadLog> Node<L> {
         }
     }
 
-    /// Proposes a newer command format once all members can decode it, finishes an interrupted membership change, and
-    /// promotes a learner that has caught up.
+    /// Proposes a newer command format once all members can decode it, and then the ledger's id. Finishes an
+    /// interrupted membership change, and promotes a learner that has caught up.
     fn leader_tick(&mut self) {
         let format = self.newest_common_format();
         if format > self.ledger.format().max(self.proposed_format) {
             self.proposed_format = format;
             self.pending_leader_commands.push(Command::Raise { format });
+            self.propose_leader_commands();
+        }
+        // Waiting until all entries are applied keeps the command from being proposed at each tick.
+        if let Some(id) = self.config.new_ledger_id
+            && self.ledger.id().is_none()
+            && self.ledger.format() >= IDENTITY_FORMAT
+            && self.ledger.applied_index() == self.raw_node.raft.raft_log.last_index()
+        {
+            self.pending_leader_commands.push(Command::Identify { id });
             self.propose_leader_commands();
         }
         if self.raw_node.raft.has_pending_conf() {

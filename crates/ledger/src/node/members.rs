@@ -1,6 +1,7 @@
 //! Membership changes of the Raft group. A new member starts as a *learner*, and becomes a voter once it has caught up.
 //! Every change goes through a joint configuration.
 
+use multibeam_model::binary;
 use multibeam_model::command::DecodeError;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
@@ -100,9 +101,7 @@ impl MemberChange {
             Self::Remove { .. } => ConfChangeType::RemoveNode,
         });
         let mut change = ConfChangeV2 {
-            context: postcard::to_extend(self, vec![CHANGE_FORMAT])
-                .expect("writing to memory cannot fail and every type has a known shape")
-                .into(),
+            context: binary::append(vec![CHANGE_FORMAT], self).into(),
             ..ConfChangeV2::default()
         };
         change.set_changes(vec![single].into());
@@ -117,7 +116,7 @@ impl MemberChange {
 pub(super) fn decode_change(
     data: &bytes::Bytes,
 ) -> Result<(ConfChangeV2, Option<MemberChange>), DecodeError> {
-    let damaged = || DecodeError::Damaged(postcard::Error::DeserializeBadEncoding);
+    let damaged = || DecodeError::Damaged(serde::de::Error::custom("not a membership change"));
     validate_membership_change_bytes(data).map_err(|_| damaged())?;
     let change = ConfChangeV2::parse_from_carllerche_bytes(data).map_err(|_| damaged())?;
     let member_change = match change.context.as_ref() {

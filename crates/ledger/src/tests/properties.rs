@@ -176,6 +176,8 @@ struct ExpectedAttempt {
     reports: BTreeMap<u32, (SpecIndex, PayloadRef, SpecState)>,
     /// The failed reports that no outage explains.
     failures: Vec<(SpecIndex, PayloadRef)>,
+    /// The specs whose reports an outage explains.
+    excused: BTreeSet<SpecIndex>,
     sealed: bool,
     lost: bool,
     returned: bool,
@@ -205,6 +207,7 @@ fn attempt_histories(log: &[Step], group: u32) -> BTreeMap<u32, ExpectedAttempt>
                         history.reports.insert(r.ordinal, (r.spec, at, r.state));
                         let counts = r.state == SpecState::Failed && !r.cluster_lost;
                         history.failures.extend(counts.then_some((r.spec, at)));
+                        history.excused.extend(r.cluster_lost.then_some(r.spec));
                         excused_by_outage |= r.cluster_lost && !had_outage;
                     }
                     let complete = history.reports.len() == SPECS[group as usize] as usize;
@@ -276,7 +279,15 @@ fn expected(
     let mut specs: BTreeMap<_, _> =
         (0..SPECS[group as usize]).map(|ordinal| (spec(group, ordinal), None)).collect();
     if let Some(history) = sealed.or(last) {
-        specs.extend(history.reports.values().map(|&(spec, at, _)| (spec, Some(at))));
+        let is_lost = |spec, state| {
+            !history.sealed && history.excused.contains(&spec) && state != SpecState::Interrupted
+        };
+        specs.extend(
+            history
+                .reports
+                .values()
+                .map(|&(spec, at, state)| (spec, (!is_lost(spec, state)).then_some(at))),
+        );
     }
     let failures = histories.values().rev().flat_map(|history| &history.failures);
     specs.extend(failures.map(|&(spec, at)| (spec, Some(at))));

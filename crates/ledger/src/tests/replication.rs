@@ -4,6 +4,7 @@ mod group;
 mod membership;
 
 use multibeam_model::attachment::{ATTACHMENT_FORMAT, Attachment, AttachmentKey};
+use multibeam_model::command::IDENTITY_FORMAT;
 use multibeam_model::command::{Change, Command, Decision, DecodeError, Refusal, Reply, SuiteNode};
 use multibeam_model::record::SKIP_RETRY_FORMAT;
 use multibeam_model::{
@@ -71,7 +72,7 @@ fn a_single_node_commits_alone_and_recovers_after_a_crash() {
     group.stop(ONE);
     group.start(ONE);
     group.settle();
-    assert_eq!(group.nodes[&ONE].ledger().runs().next(), before.runs().next());
+    assert_eq!(group.nodes[&ONE].ledger().run(&run()), before.run(&run()));
     assert_eq!(group.propose(vec![suite_node(3), suite_node(20)]), [Reply::Duplicate, Reply::Done]);
 }
 
@@ -168,11 +169,11 @@ fn a_restart_after_compaction_continues_from_the_base() {
     for ordinal in 0..180 {
         group.propose(vec![suite_node(ordinal)]);
     }
-    let before = group.nodes[&ONE].ledger().run(&run()).cloned();
+    let before = group.nodes[&ONE].ledger().run(&run());
     group.stop(ONE);
     group.start(ONE);
     group.settle();
-    assert_eq!(group.nodes[&ONE].ledger().run(&run()).cloned(), before);
+    assert_eq!(group.nodes[&ONE].ledger().run(&run()), before);
     assert_eq!(
         group.propose(vec![suite_node(179), suite_node(180)]),
         [Reply::Duplicate, Reply::Done]
@@ -518,7 +519,7 @@ fn expired_runs_are_deleted_with_their_payloads() {
     assert!(group.disks[&ONE].sizes().1 > 20);
     assert_eq!(group.propose(vec![Command::Expire { runs: vec![run()] }]), [Reply::Done]);
     assert_eq!(group.disks[&ONE].sizes().1, 0, "nothing is kept");
-    assert_eq!(group.nodes[&ONE].ledger().runs().count(), 0);
+    assert_eq!(group.nodes[&ONE].ledger().runs().len(), 0);
 }
 
 #[test]
@@ -556,7 +557,7 @@ fn a_node_whose_state_differs_stops() {
     group.assert_equal();
 }
 
-const NEXT_FORMAT: u8 = SKIP_RETRY_FORMAT + 1;
+const NEXT_FORMAT: u8 = IDENTITY_FORMAT + 1;
 
 /// Decodes a simulated future format, which is format 1 with a different version byte.
 fn decode_next_format(bytes: &[u8]) -> Result<Command, DecodeError> {

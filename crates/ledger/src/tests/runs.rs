@@ -36,7 +36,7 @@ fn a_run_is_created_once() {
     assert_eq!(fixture.apply(create("s", 8)), Reply::Done);
     let change = Command::Run { run: RunId::from("nope"), change: cancel(false) };
     assert_eq!(fixture.apply(change), refused(Refusal::NoSuchRun));
-    let names: Vec<_> = fixture.ledger.runs().map(|run| run.run.0.as_str()).collect();
+    let names: Vec<_> = fixture.ledger.runs().into_iter().map(|run| run.entry.run.0).collect();
     assert_eq!(names, ["r", "s"]);
 }
 
@@ -224,4 +224,61 @@ fn a_record_survives_the_wire() {
     let read = multibeam_model::record::RunRecord::decode(&record.encode()).unwrap();
     assert_eq!(&read, record);
     assert_eq!(read.live_attempts().map(|(id, _)| id).collect::<Vec<_>>(), [attempt(0, 1)]);
+}
+
+/// A ledger in which the first run has ended with a report in two parts, and a second run was created.
+fn two_runs(id: Option<u64>) -> Fixture {
+    let mut fixture = Fixture::new();
+    fixture.apply(id.map_or(Command::Raise { format: 1 }, |id| Command::Identify { id }));
+    fixture.hand_out(0, 1, 1);
+    let of = multibeam_model::command::ReportId::Report { attempt: attempt(0, 1), ordinal: 0 };
+    fixture.change(Change::Part(multibeam_model::command::PayloadPart {
+        of,
+        number: 0,
+        payload: vec![1],
+    }));
+    fixture.report(0, 1, 0);
+    fixture.decide(Decision::EndRun { at: Timestamp(9) });
+    fixture.apply(create("next", 1));
+    fixture
+}
+
+#[test]
+fn a_packed_run_is_read_stored_changed_and_deleted_like_any_other() {
+    let (mut plain, mut packed) = (two_runs(None), two_runs(Some(7)));
+    assert_eq!((plain.ledger.runs.len(), packed.ledger.runs.len()), (2, 1));
+    let stored = Ledger::from_snapshot(&packed.ledger.snapshot()).unwrap();
+    assert_eq!(
+        (&stored, stored.hash(), stored.id()),
+        (&packed.ledger, packed.ledger.hash(), Some(7))
+    );
+    let observe = |Fixture { ledger, .. }: &Fixture| {
+        let payloads = [0, 8, 9].map(|from| ledger.payload_log_indexes(from..));
+        let parts = ledger.log_indexes_of_payload(multibeam_model::record::PayloadRef { index: 8 });
+        (ledger.runs(), ledger.run(&run()), payloads, parts)
+    };
+    assert_eq!(observe(&packed).3, [7, 8]);
+    assert_eq!(observe(&packed), observe(&plain));
+    let resume =
+        Change::Decide { epoch: Epoch(1), decision: Decision::Resume { at: Timestamp(10) } };
+    let end = Change::Decide { epoch: Epoch(1), decision: Decision::EndRun { at: Timestamp(11) } };
+    let in_run = |change| Command::Run { run: run(), change };
+    for command in [
+        create("r", 7),
+        in_run(resume),
+        in_run(end),
+        create("third", 1),
+        Command::Expire { runs: vec![run()] },
+    ] {
+        assert_eq!(packed.apply(command.clone()), plain.apply(command));
+        assert_eq!(observe(&packed), observe(&plain));
+    }
+    assert_eq!(packed.ledger.run(&run()), None);
+}
+
+#[test]
+fn a_ledger_keeps_its_first_id() {
+    let mut fixture = two_runs(Some(7));
+    assert_eq!(fixture.apply(Command::Identify { id: 8 }), refused(Refusal::Conflict));
+    assert_eq!(fixture.ledger.id(), Some(7));
 }

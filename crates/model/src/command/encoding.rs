@@ -3,10 +3,14 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Command, Reply};
+use crate::binary;
 
 /// The newest command format that this build reads. Each command is written in the oldest format that supports it, so
-/// that a partly upgraded Raft group can still read it. Formats 4 and 5 are used by attachments and reopened attempts.
-pub(crate) const COMMAND_FORMAT: u8 = 3;
+/// that a partly upgraded Raft group can still read it.
+pub const IDENTITY_FORMAT: u8 = 7;
+
+/// The formats that no command has: those of attachments and reopened attempts, and one that only enables a rule.
+const OTHER_FORMATS: std::ops::RangeInclusive<u8> = 4..=6;
 
 /// The format of the first release. Replies are still written in this format.
 const FIRST_FORMAT: u8 = 1;
@@ -17,7 +21,7 @@ pub enum DecodeError {
     /// The bytes have a format that this build does not know. A node that gets such a command stops, because
     /// its state would differ from that of the others if it skipped the command.
     #[error(
-        "command format {found} is unknown, expected at most {COMMAND_FORMAT} (hint: upgrade this node)"
+        "command format {found} is unknown, expected at most {IDENTITY_FORMAT} (hint: upgrade this node)"
     )]
     Format {
         /// The format found.
@@ -34,7 +38,7 @@ pub enum DecodeError {
     },
     /// The bytes are damaged.
     #[error("damaged command")]
-    Damaged(#[source] postcard::Error),
+    Damaged(#[source] binary::Error),
     /// There are no bytes.
     #[error("empty command")]
     Empty,
@@ -46,6 +50,7 @@ impl Command {
         match self {
             Self::Learn(_) | Self::Plan { .. } => 2,
             Self::Note { incident, .. } => incident.format(),
+            Self::Identify { .. } => IDENTITY_FORMAT,
             Self::Claim { .. }
             | Self::CreateRun { .. }
             | Self::Expire { .. }
@@ -65,7 +70,7 @@ impl Command {
     /// # Errors
     /// An unknown format or damaged bytes.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let (stated, command): (u8, Self) = decode(bytes, COMMAND_FORMAT)?;
+        let (stated, command): (u8, Self) = decode(bytes, IDENTITY_FORMAT)?;
         match command.format() {
             needed if needed > stated => Err(DecodeError::Misstated { stated, needed }),
             _ => Ok(command),
@@ -89,8 +94,7 @@ impl Reply {
 }
 
 fn encode<T: Serialize>(format: u8, value: &T) -> Vec<u8> {
-    postcard::to_extend(value, vec![format])
-        .expect("writing to memory cannot fail and every type has a known shape")
+    binary::append(vec![format], value)
 }
 
 fn decode<'a, T: Deserialize<'a>>(
@@ -98,7 +102,7 @@ fn decode<'a, T: Deserialize<'a>>(
     newest_format: u8,
 ) -> Result<(u8, T), DecodeError> {
     let (format, body) = bytes.split_first().ok_or(DecodeError::Empty)?;
-    if !(FIRST_FORMAT..=newest_format).contains(format) {
+    if !(FIRST_FORMAT..=newest_format).contains(format) || OTHER_FORMATS.contains(format) {
         return Err(DecodeError::Format { found: *format });
     }
     let value = postcard::from_bytes(body).map_err(DecodeError::Damaged)?;
@@ -130,7 +134,7 @@ mod tests {
 
     #[test]
     fn a_command_is_written_in_the_oldest_format_that_has_it() {
-        let old = Command::Raise { format: COMMAND_FORMAT };
+        let old = Command::Raise { format: IDENTITY_FORMAT };
         let new = Command::Learn(Measurement::default());
         assert_eq!((old.encode()[0], new.encode()[0]), (1, 2));
         let mut bytes = new.encode();
@@ -146,9 +150,9 @@ mod tests {
         let mut bytes = Reply::Done.encode();
         bytes[0] = FIRST_FORMAT + 1;
         assert!(matches!(Reply::decode(&bytes), Err(DecodeError::Format { .. })));
-        let unknown = Command::decode(&[COMMAND_FORMAT + 1]);
+        let unknown = Command::decode(&[IDENTITY_FORMAT + 1]);
         assert!(matches!(unknown, Err(DecodeError::Format { .. })));
         assert!(matches!(Command::decode(&[]), Err(DecodeError::Empty)));
-        assert!(matches!(Command::decode(&[COMMAND_FORMAT, 250]), Err(DecodeError::Damaged(_))));
+        assert!(matches!(Command::decode(&[IDENTITY_FORMAT, 250]), Err(DecodeError::Damaged(_))));
     }
 }

@@ -102,12 +102,14 @@ impl GroupRecord {
             let chosen = match result {
                 Some((_, report)) if report.state.is_failure() => result,
                 Some((_, report)) if report.state == SpecState::Passed && keeps_passes => result,
-                _ if lost == Some(spec) => {
+                _ if lost == Some(spec)
+                    || latest.is_some_and(|(_, report)| report.is_excused_failure()) =>
+                {
                     let ending = SpecEnding::Lost;
                     return EndedSpec { spec, ending, attempt: unfinished, report: None };
                 }
                 Some((_, report)) if report.is_self_skip() && unfinished.is_some() => latest,
-                _ if latest.is_some_and(|(_, report)| report.is_excused_failure()) => latest,
+
                 _ => result.or(latest),
             };
             let (attempt, report) = chosen.unzip();

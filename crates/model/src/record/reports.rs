@@ -115,10 +115,10 @@ mod tests {
         }
         assert!(reports.iter().eq(map.iter().map(|(ordinal, report)| (*ordinal, report))));
         assert_eq!((reports.len(), reports.get(3), reports.get(4)), (4, map.get(&3), None));
-        let bytes = postcard::to_allocvec(&map).unwrap();
-        assert_eq!(postcard::to_allocvec(&reports).unwrap(), bytes);
+        let bytes = postcard::to_vec(&map).unwrap();
+        assert_eq!(postcard::to_vec(&reports).unwrap(), bytes);
         assert_eq!(postcard::from_bytes::<Reports>(&bytes).unwrap(), reports);
-        let wrong = postcard::to_allocvec(&vec![(2_u32, report(1)), (1, report(2))]).unwrap();
+        let wrong = postcard::to_vec(&vec![(2_u32, report(1)), (1, report(2))]).unwrap();
         assert!(postcard::from_bytes::<Reports>(&wrong).is_err());
     }
 }

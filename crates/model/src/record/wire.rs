@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{LedgerRunEntry, RunRecord};
+use crate::binary;
 
 /// The newest format of records that this build knows.
 pub const RECORD_FORMAT: u8 = 2;
@@ -23,7 +24,7 @@ pub enum RecordError {
     },
     /// The bytes are damaged.
     #[error("damaged record")]
-    Damaged(#[source] postcard::Error),
+    Damaged(#[source] binary::Error),
     /// There are no bytes.
     #[error("empty record")]
     Empty,
@@ -32,8 +33,7 @@ pub enum RecordError {
 /// The bytes of a record on the wire: a format number, then postcard. Later formats add their data at the
 /// end, so that it can be left out for older readers.
 fn encode<T: Serialize>(format: u8, record: &T) -> Vec<u8> {
-    postcard::to_extend(record, vec![format])
-        .expect("writing to memory cannot fail and every type has a known shape")
+    binary::append(vec![format], record)
 }
 
 fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, RecordError> {

@@ -4,12 +4,14 @@ use std::error::Error as _;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use multibeam_proto::coordinator::v1::StatusRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::{LEDGER_OUTAGE_KEY, STANDBY_METADATA_KEY};
 use multibeam_rt::backoff::{Recover as _, Recovery, is_hostname_mismatch, is_timeout_status};
 use multibeam_rt::endpoints::{Endpoints, Takeover};
+use multibeam_rt::position::{LedgerId, Position, describe_different_ledgers};
 use multibeam_rt::replicas::Refusals;
 use multibeam_rt::tls::{Credentials, PemFiles, Security};
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -78,11 +80,18 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How long the other coordinators may take to say whether one of them is active.
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// How long the other coordinators may take to name their ledgers.
+const LEDGER_QUERY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Within this time, all coordinators have noticed a restore.
+const LEDGER_CHANGE_TIME: Duration = Duration::from_secs(5);
+
 /// Connects to whichever coordinator is active. If the only one refuses, the client's first request fails and says why.
 /// `urls` may instead name a site, the directory that `multibeam deploy` writes.
 ///
 /// # Errors
-/// When a URL or the certificates cannot be used, no server answers, or all of several refuse.
+/// When a URL or the certificates cannot be used, no server answers, all of several refuse, or they have
+/// different ledgers.
 pub async fn coordinators(
     urls: &[String],
     tls: &Tls,
@@ -107,8 +116,35 @@ pub async fn coordinators(
             Error::from,
         )),
         Err(_) => Ok(endpoints),
-        Ok(()) => Ok(endpoints.with_takeover(&TAKEOVER)),
+        Ok(()) => {
+            if urls.len() > 1 {
+                require_one_ledger(&endpoints).await?;
+            }
+            Ok(endpoints.with_takeover(&TAKEOVER))
+        }
     }
+}
+
+/// Fails if the coordinators that answer have different ledgers, because a failover would then change the history.
+async fn require_one_ledger(endpoints: &Endpoints) -> Result<(), Error> {
+    let servers = Vec::from_iter(endpoints.each_server());
+    let difference = async || {
+        let ledgers = join_all(servers.iter().map(ask_ledger)).await;
+        describe_different_ledgers(&Vec::from_iter(ledgers.into_iter().flatten()))
+    };
+    if difference().await.is_none() {
+        return Ok(());
+    }
+    tokio::time::sleep(LEDGER_CHANGE_TIME).await;
+    difference().await.map_or(Ok(()), |difference| Err(Error::input(difference)))
+}
+
+/// A coordinator's URL and ledger, if it answers in time.
+async fn ask_ledger(server: &Endpoints) -> Option<(&str, LedgerId)> {
+    let mut client = CoordinatorClient::new(server.clone());
+    let answer = client.status(StatusRequest { run: String::new() });
+    let status = tokio::time::timeout(LEDGER_QUERY_TIMEOUT, answer).await.ok()?.err()?;
+    Some((server.current_url(), Position::read(status.metadata().as_ref())?.ledger?))
 }
 
 /// The hint for an unreachable coordinator.

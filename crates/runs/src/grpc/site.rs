@@ -80,7 +80,6 @@ pub fn apply_commands(site_dir: &Path) -> [String; 2] {
 /// A client for the coordinators. Each new connection looks for the active coordinator.
 pub async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, Error> {
     let ServicePods { any, credentials, .. } = open(site_dir, tls, COORDINATOR, Role::User).await?;
-    // Name the endpoint by the site's absolute path, because the name is also used as the key for cached run results.
     let name = std::path::absolute(site_dir).or_fail(ErrorKind::Environment)?;
     Ok(Endpoints::from_dialers([(
         name.display().to_string(),

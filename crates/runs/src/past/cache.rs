@@ -13,7 +13,7 @@ use sha2::{Digest as _, Sha256};
 /// files produce different grid data.
 const CACHE_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 12");
 
-/// The path of the cache file for these directories or coordinator addresses.
+/// The path of the cache file for these directories, or this ledger.
 pub(super) fn file_path(
     cache_dir: &Path,
     sources: impl IntoIterator<Item = impl AsRef<[u8]>>,

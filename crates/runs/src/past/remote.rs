@@ -1,18 +1,21 @@
 //! Reads the test history from a coordinator service.
 
-use multibeam_reader::own::TargetReport;
-use multibeam_run_format::TargetJson;
-use multibeam_support::files::private_temp_dir;
 use std::path::Path;
 
 use multibeam_grid::stored::ResultsCache;
 use multibeam_grid::{ColumnCopier, Results};
-use multibeam_proto::aggregator::v1::{RunRow, RunState, Verdict};
+use multibeam_reader::own::TargetReport;
+use multibeam_rt::position::Position;
+use multibeam_run_format::TargetJson;
+use multibeam_support::files::private_temp_dir;
+
+use multibeam_proto::aggregator::v1::RunRow;
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_reader::{IncompleteReason, Run, TargetRunStatus, own, recorded};
 use multibeam_run_format::triage::Triage;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
+use multibeam_text::count;
 use tonic::Code;
 
 use super::cache;
@@ -33,16 +36,23 @@ pub async fn fetch_test_history(
     cache_dir: &Path,
     notices: &Notices,
 ) -> Result<Results, Error> {
-    let rows = client.coordinator.clone().list_runs(ListRunsRequest {}).await?.into_inner().runs;
-    let cache_file = cache::file_path(cache_dir, [client.endpoints.current_url()]);
+    let list = client.coordinator.clone().list_runs(ListRunsRequest {}).await?;
+    let ledger = Position::read(list.metadata().as_ref()).and_then(|position| position.ledger);
+    let cache_file = cache::file_path(cache_dir, ledger.map(|id| id.to_string()));
+    let rows = list.into_inner().runs;
     let old_cache = cache::load(&cache_file);
     let mut column_copier = ColumnCopier::new(&old_cache.results);
     let mut new_cache = ResultsCache::default();
     let mut cache_is_current = true;
+    // A run that is resumed, or that an older copy of the ledger runs again, ends at another time.
+    let key_of = |row: &RunRow| row.ended_ns.map(|ended| format!("{} {ended}", row.run));
+    let find_cached = |row| old_cache.find_run(&key_of(row)?);
+    let missing = rows.iter().filter(|row| find_cached(row).is_none()).count();
+    let _step = notices.slow_step(&format!("fetching {}", count(missing, "run")));
     for row in &rows {
         let first_column = new_cache.results.len();
-        let Some(mut key) = none_if_deleted(cache_key(client, row).await)? else { continue };
-        if let Some(columns) = key.as_deref().and_then(|key| old_cache.find_run(key)) {
+        let mut key = key_of(row);
+        if let Some(columns) = find_cached(row) {
             column_copier.copy(columns, &mut new_cache.results);
         } else {
             let scratch = private_temp_dir(cache_dir)?;
@@ -65,21 +75,6 @@ pub async fn fetch_test_history(
         cache::save(&cache_file, &new_cache);
     }
     Ok(new_cache.results)
-}
-
-/// A key that changes whenever the run's results do; `None` while the run is in progress.
-async fn cache_key(client: &RunClient, row: &RunRow) -> Result<Option<String>, FetchError> {
-    if row.state() != RunState::Ended {
-        return Ok(None);
-    }
-    let run_key = format!("{} {}", row.run, row.created_ns);
-    if matches!(row.verdict(), Verdict::Passed | Verdict::Failed) {
-        return Ok(Some(run_key));
-    }
-    // A run with any other verdict can be resumed, which changes its results. So include the number of resumes in the
-    // key.
-    let summary = fetch::fetch_summary(&client.results, &row.run).await?;
-    Ok(summary.ended.map(|_| format!("{run_key} {}", summary.resumed.len())))
 }
 
 /// Reads the targets of a run that have ended from its coordinator. The error says why the run lacks its context

@@ -108,6 +108,9 @@ fn slow_a_backup_restores_the_whole_group_elsewhere() {
     let over = ["restore", "ledger-3", "--from", "ledger.backup"];
     let over = run_aggregator_command(&system.scratch, &over).expect(4);
     assert!(over.stderr.contains("ledger-3 is not empty"), "{}", over.stderr);
+    let stranger = ["restore", "elsewhere-1", "--from", "ledger.backup", "--node", "4"];
+    let refusal = run_aggregator_command(&system.scratch, &stranger).expect(3).stderr;
+    assert!(refusal.contains("no member 4, only 1, 2, 3"), "{refusal}");
     for node in ["1", "2", "3"] {
         let to = format!("elsewhere-{node}");
         let args = ["restore", &to, "--from", "ledger.backup", "--node", node];

@@ -116,6 +116,76 @@ fn an_export_does_not_replace_that_of_another_run() {
 }
 
 #[test]
+fn a_copy_of_a_run_replaces_that_of_another_only_if_nothing_is_lost() {
+    let suite = GeneratedSuite::new(&[it("works", &["pass"])]);
+    let root = suite.scratch.path();
+    let [first, second] = ["old", "new"].map(|target| {
+        suite.run_file(|file| file.target(target, &["a"]).target("both", &["a"]));
+        suite.output("run -f run.yaml", 0);
+        suite.scratch.runs().iter().find(|run| run.path().join(target).is_dir()).unwrap().run()
+    });
+    let copy =
+        |run: &str, to: &str, status| suite.output(&format!("results {run} -o {to}"), status);
+    let contents = |to: &str| {
+        let visible =
+            files(&root.join(to)).into_iter().filter(|path| !path.ends_with("owner.lock"));
+        BTreeMap::from_iter(visible.map(|path| (path.clone(), fs::read(path).unwrap())))
+    };
+    let refused = |to: &str, reason: &str| {
+        let (before, output) = (contents(to), copy(&second, to, 3));
+        assert!(output.contains(reason), "{output}");
+        assert!(contents(to) == before, "{to}");
+    };
+
+    let mut planted = BTreeMap::new();
+    copy(&first, "out", 0);
+    plant(&mut planted, root.join("out/notes.txt"));
+    plant(&mut planted, root.join("out/both/notes.txt"));
+    copy(&second, "out", 0);
+    assert!(suite.read("out/run.json").contains(&second) && !root.join("out/old").exists());
+    assert_eq!(
+        suite.read("out/both/e2e.log"),
+        suite.read(&format!("results/{second}/both/e2e.log"))
+    );
+    assert_unchanged(&planted, "a second copy");
+
+    for (to, name, reason) in [
+        ("edited", "both/e2e.log", "was changed after"),
+        ("needed", "new/e2e.log", "is in the way"),
+        ("added", "old/files/mine.txt", "would be lost"),
+    ] {
+        copy(&first, to, 0);
+        plant(&mut planted, root.join(to).join(name));
+        refused(to, &format!("{name} {reason}"));
+    }
+    // This gives the added file a checksum.
+    copy(&first, "added", 0);
+    refused("added", "mine.txt would be lost");
+
+    copy(&first, "linked", 0);
+    fs::rename(root.join("linked/old"), root.join("archive")).unwrap();
+    std::os::unix::fs::symlink("../archive", root.join("linked/old")).unwrap();
+    refused("linked", "linked/old is in the way");
+
+    // A copy that is interrupted has no summary, which is written last.
+    fs::create_dir_all(root.join("cut/both/e2e.part")).unwrap();
+    copy(&first, "cut", 4);
+    fs::remove_dir(root.join("cut/both/e2e.part")).unwrap();
+    fs::remove_file(root.join("cut/run.json")).unwrap();
+    refused("cut", "is in the way");
+    copy(&first, "cut", 0);
+    assert!(!root.join("cut/.multibeam-copying").exists());
+
+    let of_first = format!("has the results of run {first}");
+    copy(&first, &format!("elsewhere/{first}"), 0);
+    refused(&format!("elsewhere/{first}"), &of_first);
+    refused(&format!("results/{first}"), &of_first);
+    copy(&first, "last", 0);
+    fs::remove_dir_all(root.join(format!("results/{first}/.multibeam"))).unwrap();
+    refused("last", &of_first);
+}
+
+#[test]
 fn discovery_leaves_the_report_of_a_suite_alone() {
     let suite =
         GeneratedSuite::new(&[it("works", &["pass"]), marked("Writes", check_after("", "pass"))]);

@@ -35,6 +35,7 @@ mod history;
 mod identities;
 mod idle_waits;
 mod in_cluster;
+mod in_pod;
 mod input;
 mod intended_cluster;
 mod interrupted_steps;

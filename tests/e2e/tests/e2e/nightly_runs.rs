@@ -184,12 +184,17 @@ fn slow_the_grid_says_what_has_changed_in_the_cluster() {
 fn slow_without_timing_history_a_kubernetes_run_samples_each_container_early() {
     let containers_of_first_ten = |title: &str| {
         let container = |name: &str| {
-            let specs = (0..10).map(|number| it(&number.to_string(), &["pass"]));
+            let specs = (0..10).map(|number| it(&format!("{number} [Tag]"), &["pass"]));
             json!({"kind": "Describe", "text": name, "children": specs.collect::<Vec<_>>()})
         };
         let nodes = ["a", "b", "c"].map(container);
         let suite = GeneratedSuite::from_description(json!({"title": title, "nodes": nodes}));
-        suite.output(RUN, 0);
+        // One process would keep the order of the plain suite. With the limit, two still start the specs one by one.
+        suite.run_file(|file| {
+            let one_by_one = json!({"byTag": [{"match": "[Tag]", "atOnce": 1}]});
+            file.processes(2).set(&["concurrency"], one_by_one).target("t", &["c"])
+        });
+        suite.output("run -f run.yaml", 0);
         let runs = suite.runs_of("It");
         assert_eq!(runs.len(), 30);
         let containers = runs[..10].iter().map(|run| run["spec"].as_str().unwrap().chars().next());

@@ -119,6 +119,7 @@ fn entries() -> Vec<Vec<u8>> {
         |subject| Attachment { run: run.clone(), key: subject, version: 1, payload: vec![7] };
     let mut entries: Vec<_> = commands.iter().map(Command::encode).collect();
     entries.extend(subjects.map(|subject| attach(subject).encode()));
+    entries.push(Command::Identify { id: 7 }.encode());
     entries.push(Command::Expire { runs: vec![run] }.encode());
     entries
 }
@@ -150,7 +151,9 @@ pub(crate) fn snapshots() -> Vec<Vec<u8>> {
 pub(crate) fn run_records() -> Vec<Vec<u8>> {
     let mut records = Vec::new();
     for ledger in ledgers() {
-        records.extend(ledger.runs().flat_map(|run| [run.encode(), run.list_entry().encode()]));
+        records.extend(ledger.runs().iter().flat_map(|run| {
+            [ledger.run(&run.entry.run).expect("a listed run").encode(), run.entry.encode()]
+        }));
     }
     records
 }

@@ -12,6 +12,7 @@ use crate::source::{Module, children, find_paths, modules, tokens};
 /// The layers of `crates/cli/src`, and what each may use. The lowest comes first.
 const LAYERS: &[(&str, &[&str])] = &[
     ("args", &[]),
+    ("allocator", &["args"]),
     ("terminal", &["args"]),
     ("error", &["terminal"]),
     ("runtime", &["error", "terminal"]),

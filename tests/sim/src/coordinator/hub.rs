@@ -121,7 +121,7 @@ impl World {
     fn update_readiness(&mut self, n: usize, cluster: ClusterId) {
         let Some(run) = self.active_run(n) else { return };
         let ready = !run.unready.iter().any(|worker| run.workers.get(worker) == Some(&cluster));
-        self.schedule(n, Input::ClusterReady { cluster, ready });
+        self.schedule(n, Input::ClusterReady { cluster, ready, detail: String::new() });
     }
 
     pub(super) fn cleaned_up(&mut self, n: usize, process: ProcessId) {

@@ -13,7 +13,7 @@ use crate::world::World;
 
 impl World {
     pub(crate) fn check_end(&mut self) {
-        let Some(record) = self.rules.state.run(&run_id()).cloned() else {
+        let Some(record) = self.rules.state.run(&run_id()) else {
             return self.rules.record_violation("the run is not in the ledger".to_owned());
         };
         for n in 0..self.nodes.len() {

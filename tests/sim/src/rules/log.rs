@@ -102,9 +102,9 @@ impl Rules {
     fn track_seal(&mut self, attempt: AttemptId, reply: &Reply) {
         if *reply == Reply::Sealed
             && !self.sealed.contains_key(&attempt)
-            && let Some(record) = self.state.run(&run_id()).and_then(|run| run.attempt(attempt))
+            && let Some(record) =
+                self.state.run(&run_id()).and_then(|run| run.attempt(attempt).cloned())
         {
-            let record = record.clone();
             self.sealed.insert(attempt, record);
         }
         if self.sealed.contains_key(&attempt) {
@@ -113,7 +113,8 @@ impl Rules {
     }
 
     pub(super) fn check_still_sealed(&mut self, attempt: AttemptId) {
-        let now = self.state.run(&run_id()).and_then(|run| run.attempt(attempt));
+        let run = self.state.run(&run_id());
+        let now = run.as_ref().and_then(|run| run.attempt(attempt));
         let first = self.sealed.get(&attempt);
         let same = match (now, first) {
             (Some(now), Some(first)) => {

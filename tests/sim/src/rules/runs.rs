@@ -9,7 +9,8 @@ use crate::world::Host;
 impl Rules {
     /// Checks that an attempt is assigned to this process in the ledger.
     pub(crate) fn check_assigned(&mut self, attempt: AttemptId, process: ProcessId) {
-        let record = self.state.run(&run_id()).and_then(|run| run.attempt(attempt));
+        let run = self.state.run(&run_id());
+        let record = run.as_ref().and_then(|run| run.attempt(attempt));
         if record.is_none_or(|record| record.process != process) {
             self.record_violation(format!(
                 "{process} got {attempt}, but the ledger has not assigned it to that process"
@@ -67,7 +68,8 @@ impl Rules {
     }
 
     fn is_skip_retry(&self, target: TargetId, group: GroupId) -> bool {
-        let record = self.state.run(&run_id()).and_then(|run| run.group(target, group));
+        let run = self.state.run(&run_id());
+        let record = run.as_ref().and_then(|run| run.group(target, group));
         record.is_some_and(|record| record.has_skips())
     }
 
@@ -116,7 +118,8 @@ impl Rules {
 
     /// Checks a report that was acknowledged as durable.
     pub(crate) fn check_durable(&mut self, attempt: AttemptId, ordinal: u32) {
-        let record = self.state.run(&run_id()).and_then(|run| run.attempt(attempt));
+        let run = self.state.run(&run_id());
+        let record = run.as_ref().and_then(|run| run.attempt(attempt));
         let is_stored = record.is_some_and(|record| {
             record.received.contains(ordinal) || record.late.contains(ordinal)
         });

@@ -57,7 +57,7 @@ async fn messages_flow_both_ways_in_order() {
             }
         }
         let other = NodeId(3 - member.node.0);
-        assert_eq!(formats, [(other, multibeam_model::record::SKIP_RETRY_FORMAT)]);
+        assert_eq!(formats, [(other, multibeam_aggregator::Aggregator::config(other).codec.reads)]);
     }
     a.stop().await;
     b.stop().await;

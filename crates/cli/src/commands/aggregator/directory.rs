@@ -9,7 +9,7 @@ use multibeam_aggregator::store::{self, StoreError, Summary};
 use serde_json::json;
 
 use super::backups::{open_file, write_file};
-use crate::error::{CliError, Exit, OrExitStatus as _};
+use crate::error::{CliError, Exit};
 use crate::terminal::{OutputError, print_line};
 
 /// Version of the `--json` format. New keys do not change it.
@@ -57,7 +57,7 @@ pub(super) async fn backup(dir: &Path, file: &Path) -> Result<Exit, CliError> {
 /// Restores a backup to a directory.
 pub(super) fn restore(file: &Path, dir: &Path, node: Option<u64>) -> Result<Exit, CliError> {
     let restored = store::restore(BufReader::new(open_file(file)?), dir, node.map(NodeId));
-    let summary = restored.or_exit_status(Exit::ENVIRONMENT)?;
+    let summary = restored.map_err(store_error)?;
     print_summary(&summary)?;
     print_line(format_args!("restored to {}", dir.display()))?;
     Ok(Exit::SUCCESS)
@@ -93,10 +93,10 @@ pub(super) fn restore_as_sole_member(
     Ok(Exit::SUCCESS)
 }
 
-/// Picks the exit status for a store error. A directory without a ledger is invalid input.
+/// Picks the exit status for a store error.
 fn store_error(error: StoreError) -> CliError {
     let exit = match error {
-        StoreError::NoLedger { .. } => Exit::INPUT,
+        StoreError::NoLedger { .. } | StoreError::NoMember { .. } => Exit::INPUT,
         _ => Exit::ENVIRONMENT,
     };
     CliError::from_error(exit, &error)

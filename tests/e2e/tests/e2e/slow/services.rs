@@ -1,5 +1,6 @@
 //! The three guarantees of docs/services.md, with real processes.
 
+mod ledgers;
 mod members;
 mod readers;
 mod waits;

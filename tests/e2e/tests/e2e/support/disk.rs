@@ -19,7 +19,7 @@ impl Disk {
         let source = scratch.write("disk.c", include_str!("disk.c"));
         let library = source.with_extension("so");
         let mut cc = Command::new("cc");
-        cc.args(["-shared", "-fPIC", "-Wall", "-Werror", "-o"])
+        cc.args(["-std=gnu23", "-shared", "-fPIC", "-Wall", "-Werror", "-o"])
             .args([&library, &source])
             .arg("-ldl");
         assert!(cc.status().unwrap().success());

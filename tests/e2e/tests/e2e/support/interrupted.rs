@@ -174,8 +174,7 @@ impl Case {
             Event::Stop | Event::Cancel if self.has_failed => ("failed", "not run"),
             Event::Stop | Event::Cancel => ("interrupted", "not run"),
             Event::Abort | Event::TimeLimit => ("failed", "skipped"),
-            Event::Outage => ("failed", "not run"),
-            Event::Kill | Event::ClusterLoss => ("lost", "not run"),
+            Event::Outage | Event::Kill | Event::ClusterLoss => ("lost", "not run"),
         };
         let earlier = self.earlier_steps.iter().map(|action| match *action {
             "pass" => "passed",

@@ -117,6 +117,40 @@ impl<'a> System<'a> {
         self.aggregator_program = serve(self.scratch, "aggregator", &strings(&extra_args)).0;
     }
 
+    /// Copies the running aggregator's directory, as a snapshot of its disk would.
+    pub(crate) fn copy_disk(&self, from: &str, to: &str) {
+        self.aggregator_program.signal(Signal::SIGSTOP);
+        let threads = format!("/proc/{}/task", self.aggregator_program.pid());
+        wait_for("the aggregator to stop", || {
+            let mut states = std::fs::read_dir(&threads)
+                .unwrap()
+                .map(|thread| std::fs::read_to_string(thread.unwrap().path().join("status")));
+            states
+                .all(|status| status.is_ok_and(|status| status.contains("(stopped)")))
+                .then_some(())
+        });
+        let copied =
+            Command::new("cp").args(["-a", from, to]).current_dir(self.scratch.path()).status();
+        assert!(copied.unwrap().success());
+        self.aggregator_program.signal(Signal::SIGCONT);
+    }
+
+    /// Runs a subcommand of `aggregator` at the running one.
+    pub(crate) fn operate(&self, args: &[&str]) -> ProgramOutput {
+        let args = [&["aggregator"], args, &["--aggregator", &self.aggregator]].concat();
+        self.scratch.run([strings(&args), certificate_args("aggregator-one")].concat())
+    }
+
+    /// Waits until the ledger says that a run has ended, and returns its entry in the list of runs.
+    pub(crate) fn wait_until_listed_as_ended(&self, run: &str) -> Value {
+        wait_for("the end of the run", || {
+            std::thread::sleep(std::time::Duration::from_millis(500));
+            let runs: Vec<Value> =
+                serde_json::from_str(&self.run(&["runs", "--json"]).stdout).ok()?;
+            runs.into_iter().find(|entry| entry["run"] == run && entry["state"] == "ended")
+        })
+    }
+
     /// Starts a worker for `cluster` with the certificate of the cluster `holder`, which may differ.
     pub(crate) fn worker(&self, cluster: &str, holder: &str, data: &str) -> Program {
         self.worker_with(cluster, holder, data, &[])

@@ -10,6 +10,7 @@ mod operator;
 mod oracle;
 mod plan;
 mod pods;
+mod rewinds;
 mod suite;
 
 use std::time::{Duration, Instant};
