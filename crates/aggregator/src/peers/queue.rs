@@ -63,11 +63,13 @@ impl Queue {
     /// Supports a single reader, and is cancel-safe.
     pub(super) async fn next_batch(&self) -> Option<Vec<Bytes>> {
         loop {
+            // Read first, or a message that comes together with the closing would be left behind.
+            let was_closed = self.is_closed();
             let taken = self.pop_batch();
             if !taken.is_empty() {
                 return Some(taken);
             }
-            if self.is_closed() {
+            if was_closed {
                 return None;
             }
             self.changed.notified().await;
@@ -121,6 +123,8 @@ impl Queue {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
+
     use super::*;
 
     fn queue(messages: usize, bytes: usize) -> Queue {
@@ -146,6 +150,22 @@ mod tests {
         assert_eq!(queue.push(message(1)), PushOutcome::Dropped);
         assert_eq!(queue.next_batch().await.unwrap().len(), 1);
         assert_eq!(queue.next_batch().await, None);
+    }
+
+    #[test]
+    fn a_message_that_comes_together_with_the_closing_is_taken() {
+        let queue = queue(3, 100);
+        std::thread::scope(|scope| {
+            let mut reader = None;
+            // Holds the reader where it asks whether the queue is closed.
+            queue.closed.send_modify(|closed| {
+                reader = Some(scope.spawn(|| queue.next_batch().now_or_never()));
+                std::thread::sleep(std::time::Duration::from_millis(50));
+                queue.lock().messages.push_back(Bytes::new());
+                *closed = true;
+            });
+            assert_eq!(reader.unwrap().join().unwrap(), Some(Some(vec![Bytes::new()])));
+        });
     }
 
     #[tokio::test]

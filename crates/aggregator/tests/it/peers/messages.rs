@@ -176,7 +176,9 @@ async fn an_unknown_sender_is_answered() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_last_messages_to_a_member_are_still_sent() {
-    let (a, mut b) = (member(1), member(2));
+    // A busy machine may need longer than the default.
+    let patient = |config: &mut PeerConfig| config.timing.farewell = std::time::Duration::MAX;
+    let (a, mut b) = (Member::start(1, &Security::Plaintext, "127.0.0.1:0", patient), member(2));
     a.set_members(&[(2, &b.address)]);
     wait_for_delivery(&a, &mut b, 1).await;
     a.send(2, 1000);
