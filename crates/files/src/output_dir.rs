@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::digest::sha256;
 use crate::read::read_at_most;
 use crate::write::AtomicFile;
 
@@ -192,16 +193,7 @@ impl<'a> OutputDir<'a> {
 }
 
 fn file_digest(path: &Path) -> Result<String, OutputError> {
-    let read = || {
-        let (mut file, mut sum) = (BufReader::new(File::open(path)?), Sha256::new());
-        while let chunk @ [_, ..] = file.fill_buf()? {
-            sum.update(chunk);
-            let length = chunk.len();
-            file.consume(length);
-        }
-        Ok(hex::encode(sum.finalize()))
-    };
-    read().map_err(|error| OutputError::Io(path.to_owned(), error))
+    File::open(path).and_then(sha256).map_err(|error| OutputError::Io(path.to_owned(), error))
 }
 
 #[cfg(test)]

@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader, Read};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use multibeam_files::sha256;
 use multibeam_run_format::layout::{RUN_JSON, is_single_path_component};
 use multibeam_run_format::plugins::{PLUGIN_JSON, PLUGIN_RESULTS_DIR, PLUGINS};
 use serde::de::DeserializeOwned;
-use sha2::{Digest as _, Sha256};
 
 pub use crate::error::CHECKSUMS_FILE;
 use crate::error::{FileError, ReadError};
@@ -122,18 +122,4 @@ pub fn is_essential_file(name: &str) -> bool {
     let mut in_plugin = name.split('/').skip_while(|part| *part != PLUGINS).skip(2);
     [RUN_JSON, COMMAND_JOB_FILE, ERROR_MARKER_FILE].contains(&name)
         || in_plugin.next().is_some_and(|part| [PLUGIN_JSON, PLUGIN_RESULTS_DIR].contains(&part))
-}
-
-/// The SHA-256 of a stream in hex.
-///
-/// # Errors
-/// When it cannot be read.
-pub fn sha256(content: impl Read) -> io::Result<String> {
-    let (mut content, mut digest) = (BufReader::with_capacity(1 << 16, content), Sha256::new());
-    while let bytes @ [_, ..] = content.fill_buf()? {
-        digest.update(bytes);
-        let count = bytes.len();
-        content.consume(count);
-    }
-    Ok(hex::encode(digest.finalize()))
 }

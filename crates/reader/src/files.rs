@@ -1,8 +1,6 @@
 //! Reads files and lists directories of test results, within limits.
 
-use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -120,17 +118,6 @@ pub(crate) fn is_results(file: &Path) -> bool {
     let name = file_name_lossy(file);
     let format = || File::open(file).and_then(|input| detect_and_decode(&name, false, input));
     is_reserved_result_name(&name) || !matches!(format(), Ok((Format::Unrelated, _)))
-}
-
-/// Adds the rest of a file to a digest.
-pub(crate) fn add_to_digest(digest: &mut Sha256, file: &File) -> io::Result<()> {
-    let mut content = BufReader::new(file);
-    while let bytes @ [_, ..] = content.fill_buf()? {
-        digest.update(bytes);
-        let length = bytes.len();
-        content.consume(length);
-    }
-    Ok(())
 }
 
 /// The possible result files and the archives in a listed directory and its subdirectories, sorted by path.

@@ -208,7 +208,7 @@ impl RunLocation {
         for path in self.files.iter().filter(|file| !file.ends_with(E2E_LOG) && !is_enclosed(file))
         {
             File::open(path)
-                .and_then(|file| crate::files::add_to_digest(&mut digest, &file))
+                .and_then(|file| multibeam_files::add_to_digest(&mut digest, file))
                 .map_err(ReadError::io(path))?;
         }
         Ok(hex::encode(digest.finalize()))

@@ -5,9 +5,9 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use multibeam_files::{WalkError, walk};
+use multibeam_files::{WalkError, sha256, walk};
 use multibeam_reader::checksums::{
-    CHECKSUMS_FILE, COMMAND_JOB_FILE, Checksums, ERROR_MARKER_FILE, is_essential_file, sha256,
+    CHECKSUMS_FILE, COMMAND_JOB_FILE, Checksums, ERROR_MARKER_FILE, is_essential_file,
 };
 use multibeam_reader::{ReadError, RunResults};
 use multibeam_run_dir::RunDirOwner;

@@ -6,15 +6,17 @@ use std::path::{Path, PathBuf};
 
 use multibeam_coordinator::files::folder::SUITE_FILES_DIRECTORY;
 use multibeam_evidence::record::EVIDENCE_DIR;
-use multibeam_files::{OutputDir, OutputError, read_at_most, walk};
-use multibeam_reader::checksums::{CHECKSUMS_FILE, Checksums, sha256};
+use multibeam_files::{OutputDir, OutputError, sha256, walk};
+use multibeam_reader::checksums::{CHECKSUMS_FILE, Checksums};
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::RunJson;
 use multibeam_run_format::context::CONTEXT_JSON;
 use multibeam_run_format::layout::{HTML_REPORT, RunDirectory, TARGET_FILES};
 use multibeam_run_format::plugins::PLUGINS;
 use multibeam_support::error::{Error, ErrorKind};
-use multibeam_support::files::{private_temp_dir, read_error, write_error, write_file};
+use multibeam_support::files::{
+    private_temp_dir, read_error, read_limited, write_error, write_file,
+};
 use multibeam_support::notice::Notices;
 use tempfile::TempDir;
 
@@ -26,7 +28,7 @@ use crate::write::{ResultsWriter, lock_output_dir};
 /// Has the id of a run while that is being copied, so that a copy that was interrupted can be repeated.
 const CLAIM_FILE: &str = ".multibeam-copying";
 
-const MAX_CLAIM_BYTES: u64 = 4096;
+const MAX_CLAIM_BYTES: usize = 4096;
 
 /// The files of a run that have no checksum, because they are written anew from the others.
 const UNCHECKED_FILES: [&str; 2] = [HTML_REPORT, CHECKSUMS_FILE];
@@ -88,11 +90,11 @@ impl<'a> Destination<'a> {
     /// Creates and locks the directory for the files of `run`.
     pub(crate) async fn lock(&self, run: &RunJson) -> Result<RunDirOwner, Error> {
         let lock = lock_output_dir(self.directory.path(), self.notices).await?;
-        let claim = File::open(self.claim()).and_then(|file| read_at_most(file, MAX_CLAIM_BYTES));
+        let claim = || read_limited(&self.claim(), MAX_CLAIM_BYTES);
         match read_summary(&self.directory) {
             Some(earlier) if earlier.run == run.run => return Ok(lock),
             Some(earlier) => self.remove_copy(&earlier, run)?,
-            None if claim.is_ok_and(|id| id.as_deref() == Some(run.run.as_bytes())) => {}
+            None if claim().is_ok_and(|id| id == run.run.as_bytes()) => {}
             None => self.ensure_free(run, &[])?,
         }
         write_file(&self.claim(), run.run.as_bytes())?;

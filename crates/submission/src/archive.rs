@@ -6,12 +6,8 @@ use std::io::{self, Read, Write};
 
 use multibeam_run_format::archive::Archive;
 use multibeam_run_format::{ArchiveInput, ExportError};
-use sha2::{Digest as _, Sha256};
 
 use crate::plan::Submission;
-
-/// Bytes that are hashed at a time.
-const CHUNK_BYTES: usize = 64 << 10;
 
 const SHA256_HEX_LEN: usize = 64;
 
@@ -58,16 +54,8 @@ impl Checksums {
     ///
     /// # Errors
     /// When the content cannot be read.
-    pub fn add(&mut self, path: String, mut content: impl Read) -> io::Result<()> {
-        let mut sum = Sha256::new();
-        let mut chunk = vec![0; CHUNK_BYTES];
-        loop {
-            match content.read(&mut chunk)? {
-                0 => break,
-                count => sum.update(&chunk[..count]),
-            }
-        }
-        self.0.insert(path, hex::encode(sum.finalize()));
+    pub fn add(&mut self, path: String, content: impl Read) -> io::Result<()> {
+        self.0.insert(path, multibeam_files::sha256(content)?);
         Ok(())
     }
 

@@ -5,12 +5,12 @@ use std::io::{self, Read, Seek as _};
 use std::path::Path;
 
 use multibeam_conformance::input::{EntryFault, InputError};
-use sha2::{Digest as _, Sha256};
+use multibeam_files::sha256;
 
 use super::ResultCollector;
 use crate::archive::visit_archive_files;
 use crate::error::ReadError;
-use crate::files::{add_to_digest, file_name_lossy, is_ignored_entry};
+use crate::files::{file_name_lossy, is_ignored_entry};
 use crate::formats::{self, Format};
 use crate::layout::{is_archive_name, name_without_extension, promises_results};
 use crate::limits::MAX_INNER_ARCHIVES;
@@ -99,18 +99,14 @@ impl ResultCollector<'_, '_> {
 
     /// Whether a file outside of archives has this name and content.
     fn is_unpacked(&self, name: &str, mut member: &File) -> bool {
-        let digest = |file: &File| {
-            let mut digest = Sha256::new();
-            add_to_digest(&mut digest, file).ok().map(|()| digest.finalize())
-        };
         let mut namesakes = self.unpacked.iter().filter(|path| path.ends_with(name)).peekable();
         if namesakes.peek().is_none() {
             return false;
         }
-        let expected = digest(member);
+        let expected = sha256(member).ok();
         member.rewind().is_ok()
             && expected.is_some()
-            && namesakes.any(|path| File::open(path).is_ok_and(|file| digest(&file) == expected))
+            && namesakes.any(|path| File::open(path).and_then(sha256).ok() == expected)
     }
 }
 

@@ -248,7 +248,7 @@ fn final_status(run_link: &CurrentRunLink, run_results: &RunResults) -> Result<S
 
 fn digest(path: &Path) -> std::io::Result<(String, u64)> {
     let file = File::open(path)?;
-    Ok((multibeam_reader::checksums::sha256(&file)?, file.metadata()?.len()))
+    Ok((multibeam_files::sha256(&file)?, file.metadata()?.len()))
 }
 
 fn table(status: &Status, show_all: bool) -> String {

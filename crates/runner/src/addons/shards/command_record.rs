@@ -5,7 +5,8 @@
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use multibeam_reader::checksums::{COMMAND_JOB_FILE, sha256};
+use multibeam_files::sha256;
+use multibeam_reader::checksums::COMMAND_JOB_FILE;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::layout::RunDirectory;

@@ -5,8 +5,8 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use multibeam_files::sha256;
 use multibeam_ginkgo::cover;
-use multibeam_reader::checksums::sha256;
 use multibeam_shards::command::CommandRecord;
 use multibeam_support::error::{Error, ErrorKind};
 use multibeam_support::files::{read_error, read_limited};
