@@ -7,6 +7,9 @@ use crate::observation::{Check, CheckPath, Hop, NO_ANSWER, Observation, Observat
 use crate::script::WRONG_ANSWER;
 use crate::state::{ContainerWaitReason, lacks_sandbox_image};
 
+/// The reason of the kubelet's event if a pod gets no sandbox.
+pub(crate) const NO_SANDBOX: &str = "FailedCreatePodSandBox";
+
 /// The kind of fault that an observation shows by itself; `None` if it shows none.
 pub(crate) fn fault_kind(observations: &Observations, observed: &Observation) -> Option<FaultKind> {
     let CheckPath { check, from, to, .. } = &observed.path;
@@ -60,8 +63,8 @@ fn start_fault(text: &str) -> FaultKind {
         {
             FaultKind::Image
         }
-        "FailedCreatePodSandBox" if lacks_sandbox_image(message) => FaultKind::Image,
-        "FailedCreatePodSandBox" => FaultKind::PodSandbox,
+        NO_SANDBOX if lacks_sandbox_image(message) => FaultKind::Image,
+        NO_SANDBOX => FaultKind::PodSandbox,
         _ => FaultKind::PodStart,
     }
 }

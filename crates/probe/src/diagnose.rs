@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_text::join_with_and;
 use serde::{Deserialize, Serialize};
 
-use crate::causes::{fault_kind, has_passed_from, root_cause};
+use crate::causes::{NO_SANDBOX, fault_kind, has_passed_from, root_cause};
 use crate::fault::{Fault, FaultKind};
 use crate::messages::{
     FaultLocation, abbreviated_list, advice_for_fault, blamed_node, checked_component,
@@ -52,9 +52,16 @@ pub fn diagnose(observations: &Observations) -> Vec<Fault> {
     by_fault
         .into_iter()
         .map(|((secondary_family, kind), failures)| {
-            build_fault(observations, kind, secondary_family, failures)
+            // Admission changes containers. It has no say in their sandbox, its image, or the network.
+            let is_of_containers = matches!(kind, FaultKind::Image | FaultKind::PodStart)
+                && !failures.roots.iter().any(|failure| failure.said.starts_with(NO_SANDBOX));
+            let fault = build_fault(observations, kind, secondary_family, failures);
+            if is_of_containers {
+                trace_to_admission(fault, &observations.mutations)
+            } else {
+                fault
+            }
         })
-        .map(|fault| trace_to_admission(fault, &observations.mutations))
         .collect()
 }
 

@@ -80,7 +80,10 @@ impl FaultLocation {
 
 /// The last hop that answers all of these requests, as far as that is known.
 pub(crate) fn last_hop(failures: &[&Observation]) -> Option<Hop> {
-    failures.iter().filter_map(|failure| failure.last_hop).min()
+    let hop = |failure: &&Observation| {
+        failure.last_hop.or(failure.is_dial_error().then_some(Hop::ApiServer))
+    };
+    failures.iter().filter_map(hop).min()
 }
 
 /// Describes the fault that is at the root of some failures.
@@ -113,6 +116,9 @@ pub(crate) fn describe_fault(
         FaultKind::Readiness => format!("the kubelet's probes do not reach pods on {nodes}"),
         FaultKind::KubeletAccess => match last_hop(failures) {
             Some(Hop::ApiServer) => format!("the API server cannot reach the kubelet on {nodes}"),
+            None if all_failures(Observation::is_unanswered) => {
+                format!("the API server cannot reach the kubelet on {nodes}")
+            }
             Some(_) => format!("the kubelet answers, but logs and exec fail on {nodes}"),
             None => format!("logs and exec fail on {nodes}"),
         },
@@ -125,7 +131,12 @@ pub(crate) fn describe_fault(
         FaultKind::AcrossNodes => {
             format!("pods on different nodes cannot reach each other ({pairs})")
         }
-        FaultKind::ApiServerToPod => format!("the API server cannot reach pods on {nodes}"),
+        FaultKind::ApiServerToPod if all_failures(Observation::is_unanswered) => {
+            format!("the API server cannot reach pods on {nodes}")
+        }
+        FaultKind::ApiServerToPod => {
+            format!("requests through the API server to pods fail on {nodes}")
+        }
         FaultKind::LargePackets => format!("large packets between pods are lost ({pairs})"),
         FaultKind::Udp => format!("UDP between pods is lost ({pairs})"),
         FaultKind::Services if all_failures(|failure| failure.path.from != failure.path.to) => {

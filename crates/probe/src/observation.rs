@@ -124,11 +124,23 @@ pub struct Observation {
     pub last_hop: Option<Hop>,
 }
 
-/// A station of a request for logs or exec, the nearest first.
+impl Observation {
+    /// Whether the API server says that it cannot connect to the pod or the kubelet for which it is a proxy.
+    pub(crate) fn is_dial_error(&self) -> bool {
+        self.said.contains("error trying to reach service")
+    }
+
+    /// Whether nothing behind the API server has answered a request.
+    pub(crate) fn is_unanswered(&self) -> bool {
+        self.said == NO_ANSWER || self.is_dial_error()
+    }
+}
+
+/// A station of a request through the API server, the nearest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Hop {
-    /// The API server answers, and gets no answer from the kubelet.
+    /// The API server answers, and gets no answer from the kubelet or the pod.
     ApiServer,
     /// The kubelet answers.
     Kubelet,

@@ -4,3 +4,4 @@ mod admission;
 mod needs;
 mod recorded;
 mod simulated;
+mod wording;

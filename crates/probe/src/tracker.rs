@@ -150,8 +150,8 @@ impl CheckTracker {
             let message = shorten(&sanitize_line(message.trim()), MAX_MESSAGE_CHARS).into_owned();
             *entry = Entry {
                 outcome,
+                last_hop: entry.last_hop.filter(|_| entry.message == message),
                 message,
-                last_hop: None,
                 failing_for: entry.failing_for,
                 is_failing,
             };

@@ -75,12 +75,10 @@ fn match_strength(
                 .map(|other| other.proof.as_str()),
         );
     }
-    if texts.iter().any(|text| requirement.symptom.is_match(text)) {
-        return Some(if requirement.is_root_cause {
-            MatchStrength::RootCause
-        } else {
-            MatchStrength::Symptom
-        });
+    if texts.iter().any(|text| requirement.is_root_of(text)) {
+        return Some(MatchStrength::RootCause);
+    } else if texts.iter().any(|text| requirement.symptom.is_match(text)) {
+        return Some(MatchStrength::Symptom);
     }
     let is_named = !timed_out
         && message.len() <= MAX_NAME_MATCH_MESSAGE_LEN

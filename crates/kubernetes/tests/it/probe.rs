@@ -137,19 +137,40 @@ async fn a_probe_that_is_stopped_claims_nothing_and_leaves_nothing() {
     assert_eq!(outcome.namespace_remaining_after(LONG_TIMEOUT).await, None);
 }
 
-/// Probes until a fault with this text is suspected.
-async fn suspected_fault(server: &FakeApiServer, text: &str) -> Fault {
+/// Like [`create_pod`]. A pod without a node waits for room, so the probe does not end by itself.
+fn create_pod_in_full_cluster(
+    request: &ReceivedRequest,
+    objects: &mut Objects,
+    status: &Value,
+) -> Option<Reply> {
+    create_pod(request, objects, status).or_else(|| {
+        (request.method == Method::POST && request.path.ends_with("/pods")).then(|| {
+            let mut request = request.clone();
+            request.body["status"] =
+                json!({"conditions": [{"type": "PodScheduled", "status": "False"}]});
+            objects.answer(&request)
+        })
+    })
+}
+
+/// Probes until a fault with all of these texts is suspected.
+async fn suspected_fault(server: &FakeApiServer, texts: &[&str]) -> Fault {
     let (cluster, suspicions) = (server.connect().await, watch::Sender::<Suspicions>::default());
     let extension = DeadlineExtension::new(suspicions.clone());
-    let mut latest = suspicions.subscribe();
-    let has_text = |fault: &Fault| format!("{} {}", fault.headline(), fault.proof).contains(text);
-    let settings = ProbeSettings { deadline: Duration::ZERO, ..settings(Duration::from_secs(2)) };
-    let found = async {
-        drop(latest.wait_for(|all| all.faults.iter().any(|one| has_text(&one.problem))).await)
+    let (mut latest, mut fault) = (suspicions.subscribe(), None);
+    let has_texts = |fault: &Fault| {
+        texts.iter().all(|text| format!("{} {}", fault.headline(), fault.proof).contains(text))
     };
-    let allowance = PodAllowance::default();
+    let found = async {
+        let is_found = |all: &Suspicions| {
+            fault = all.faults.iter().map(|one| one.problem.clone()).find(has_texts);
+            fault.is_some()
+        };
+        drop(latest.wait_for(is_found).await);
+    };
+    let (settings, allowance) = (settings(Duration::from_millis(200)), PodAllowance::default());
     let _ = probe_with_limits(&cluster, &settings, &allowance, &extension, found).await;
-    suspicions.borrow().faults.iter().map(|one| one.problem.clone()).find(has_text).unwrap()
+    fault.unwrap_or_else(|| panic!("expected {texts:?} in {:?}", suspicions.borrow()))
 }
 
 #[tokio::test]
@@ -160,9 +181,9 @@ async fn a_change_by_admission_ranks_above_the_fault_that_it_causes() {
         if let Some(image) = request.body.pointer_mut("/spec/containers/0/image") {
             *image = json!("No Name");
         }
-        create_pod(&request, objects, &without_image())
+        create_pod_in_full_cluster(&request, objects, &without_image())
     });
-    let fault = suspected_fault(&server, "No Name").await;
+    let fault = suspected_fault(&server, &["No Name", "on any node"]).await;
     assert_eq!(
         fault.headline(),
         "admission changes the images of pods, or when they are pulled; therefore also an image cannot be pulled on any node (a, b)"
@@ -179,11 +200,7 @@ async fn a_refused_request_is_quoted_with_the_last_hop_that_answers() {
             "the API server cannot reach the kubelet",
             "is the API server",
         ),
-        (
-            Reply::failure(403, "Forbidden", "nodes is forbidden: User me"),
-            "logs and exec fail",
-            "not found",
-        ),
+        (Reply::failure(403, "Forbidden", "nodes is forbidden: User me"), "logs and exec fail", ""),
     ] {
         let server = cluster().await;
         server.on(move |request, objects| match request.path.rsplit('/').next()? {
@@ -192,17 +209,17 @@ async fn a_refused_request_is_quoted_with_the_last_hop_that_answers() {
             _ => {
                 let running = json!({"phase": "Running", "podIPs": [{"ip": "10.1.0.1"}], "podIP": "10.1.0.1",
                     "conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [{"state": {"running": {}}}]});
-                create_pod(request, objects, &running)
+                create_pod_in_full_cluster(request, objects, &running)
             }
         });
-        let fault = suspected_fault(&server, &format!("{what} on any node")).await;
-        assert!(fault.what.starts_with(what), "{fault:?}");
-        for part in [
+        let texts = [
+            &format!("{what} on any node"),
             "reading a log gives status 405: Debug endpoints are disabled.",
             "exec gives status 404",
             hop,
-        ] {
-            assert!(fault.proof.contains(part), "{part}: {fault:?}");
-        }
+        ];
+        let fault = suspected_fault(&server, &texts).await;
+        assert!(fault.what.starts_with(what), "{fault:?}");
+        assert_eq!(fault.proof.contains("last hop"), !hop.is_empty(), "{fault:?}");
     }
 }

@@ -294,6 +294,8 @@ impl ProbeRunner<'_> {
                     }
                     429 => self.tracker().mark_pending(path.clone(), &detail),
                     400.. if path.check == Check::Logs => {
+                        // Asking the hops may take long.
+                        self.tracker().fail(path.clone(), Some(&detail));
                         let last_hop = last_hop_to_kubelet(self.cluster, &path.to).await;
                         self.tracker().fail_at_hop(path.clone(), &detail, last_hop);
                     }
@@ -308,12 +310,15 @@ impl ProbeRunner<'_> {
     async fn record_refused_exec(&self, path: CheckPath, pod: &str, refusal: &Refusal) {
         let pods = self.scratch.collection_path("v1", "pods");
         let url = format!("{pods}/{pod}/exec?command=true&container={CONTAINER_NAME}&stdout=true");
+        let detail = refusal.quote("exec");
+        // Asking the hops may take long.
+        self.tracker().fail(path.clone(), Some(&detail));
         let last_hop = if accepts_spdy(self.cluster, &url).await {
             Some(Hop::Runtime)
         } else {
             last_hop_to_kubelet(self.cluster, &path.to).await
         };
-        self.tracker().fail_at_hop(path, &refusal.quote("exec"), last_hop);
+        self.tracker().fail_at_hop(path, &detail, last_hop);
     }
 
     /// Runs rounds of network checks in a node's client pod, while any are pending.
