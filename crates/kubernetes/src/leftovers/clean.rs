@@ -84,9 +84,8 @@ pub async fn scan_for_leftovers(
         other_kinds::list_deletable_objects(cluster),
         lock::current_holder(cluster)
     );
-    let (cluster_scoped_objects, (other_objects, list_errors)) =
-        (cluster_scoped_objects?, other_objects?);
-    let inventory = Inventory::new(cluster_scoped_objects, other_objects, trust_binary_name);
+    let inventory =
+        Inventory::new(cluster_scoped_objects?, other_objects.objects, trust_binary_name);
     let tools = inventory.tool_namespaces().map(|(tool, namespace)| async move {
         let pods: Api<Pod> =
             Api::namespaced(cluster.connection.client(RetryBudget::Full), namespace);
@@ -101,7 +100,7 @@ pub async fn scan_for_leftovers(
     let active_tools = with(PodActivity::Runs)
         .map(|(tool, namespace, _)| format!("{tool} in the namespace {namespace}"));
     scan.busy.splice(..0, lock_holder?.into_iter().chain(active_tools));
-    scan.unseen = list_errors;
+    scan.unseen = other_objects.errors;
     Ok(scan)
 }
 

@@ -193,9 +193,10 @@ impl RunPods {
             nodes.iter().any(|node| node.spec.as_ref().is_some_and(|spec| spec.taints.is_some()));
         let requested =
             OptionFuture::from(has_taints.then(|| NodeRequests::read(&self.cluster))).await;
-        let requested = requested.and_then(Result::ok).unwrap_or_default();
+        let requested = requested.and_then(Result::ok);
         let has_capacity = |node: &NodeView| {
-            requested.has_capacity(node, &worker.settings.cpu, &worker.settings.memory)
+            let (cpu, memory) = (&worker.settings.cpu, &worker.settings.memory);
+            requested.as_ref().is_some_and(|requested| requested.has_capacity(node, cpu, memory))
         };
         let pod = self.run_namespace.pod(
             worker,

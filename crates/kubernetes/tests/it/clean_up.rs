@@ -44,6 +44,26 @@ fn names(entries: &[multibeam_kubernetes::cleanup::CleanupEntry]) -> Vec<&str> {
 }
 
 #[tokio::test]
+async fn namespaces_go_at_once_although_discovery_fails_in_whole_or_in_part() {
+    let dead = json!({"metadata": {"name": "servicecatalog.k8s.io"}, "versions": [{"version": "v1", "freshness": "Stale"}]});
+    for discovery in [
+        Reply::json(200, &json!({"kind": "APIGroupDiscoveryList", "items": [dead]})),
+        Reply::failure(403, "Forbidden", "not for you"),
+        Reply::text(200, "<html>"),
+    ] {
+        let server = FakeApiServer::start().await;
+        let cluster = server.connect().await;
+        let baseline = Baseline::take(&cluster).await.unwrap();
+        server.objects(|objects| namespace(objects, "dead", "run-a", "e2e.test.mb-aaaa"));
+        server.on(move |request, _| (request.path == "/apis").then(|| discovery.clone()));
+        let report =
+            clean_up(&cluster, &baseline, &scope_with_dead("aaaa"), LONG_TIMEOUT).await.unwrap();
+        assert_eq!(names(&report.removed), ["dead"]);
+        assert_eq!((report.failed.len(), report.is_cut_short), (1, false), "{report:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_spec_that_starts_during_a_clean_up_keeps_its_namespace() {
     let server = FakeApiServer::start().await;
     let cluster = server.connect().await;

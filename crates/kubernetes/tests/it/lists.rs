@@ -12,7 +12,7 @@ const PODS: &str = "/api/v1/pods";
 async fn busy_cluster() -> FakeApiServer {
     let server = FakeApiServer::start().await;
     server.objects(|objects| {
-        let status = json!({"conditions": [{"type": "Ready", "status": "True"}], "allocatable": {"cpu": "2", "pods": "110"}});
+        let status = json!({"conditions": [{"type": "Ready", "status": "True"}], "allocatable": {"cpu": "32", "pods": "110"}});
         objects.put("/api/v1/nodes/a", json!({"status": status}));
         for number in 1..=5 {
             objects.put(&format!("/api/v1/namespaces/shop/pods/p{number}"), json!({"spec": {"nodeName": "a"}}));

@@ -11,6 +11,7 @@ use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_support::notice::Notices;
 use multibeam_text::{format_byte_size, join_with_and};
 use multibeam_worker::host_load::max_processes_per_worker;
+use tokio::time::timeout;
 
 use crate::setup::run_file::clusters::open_cluster;
 
@@ -83,12 +84,15 @@ struct CapacityEstimate {
 async fn inspect_cluster(cluster: &ClusterSpec) -> Option<CapacityEstimate> {
     cluster.kubeconfig.as_ref()?;
     let cluster = open_cluster(cluster).await.ok()?;
-    let read = join(NodeRequests::read(&cluster), NodeSnapshot::read(&cluster));
-    let (requested, nodes) = tokio::time::timeout(CAPACITY_TIMEOUT, read).await.ok()?;
-    let nodes = nodes.ok()?;
+    let (requested, nodes) = join(
+        timeout(CAPACITY_TIMEOUT, NodeRequests::read(&cluster)),
+        timeout(CAPACITY_TIMEOUT, NodeSnapshot::read(&cluster)),
+    )
+    .await;
+    let (requested, nodes) = (requested.ok().and_then(Result::ok), nodes.ok()?.ok()?);
     Some(CapacityEstimate {
-        available: nodes.free_capacity(requested.as_ref().ok()),
-        are_pods_unknown: requested.is_err(),
+        available: nodes.free_capacity(requested.as_ref()),
+        are_pods_unknown: requested.is_none(),
         host: nodes.shared_host(),
         limit: 0,
     })

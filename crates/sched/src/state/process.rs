@@ -36,8 +36,8 @@ pub(crate) struct Process {
     pub(crate) last_group_failed: bool,
     /// Whether a spec may have left objects in the cluster, because an outage prevented its clean-up.
     pub(crate) has_leftovers: bool,
-    /// Whether one of its specs was interrupted. Without a stop order, its worker has done that for the time limit.
-    pub(crate) was_interrupted: bool,
+    /// Whether one of its specs was interrupted without a stop order, which its worker does for the time limit.
+    pub(crate) has_timed_out: bool,
     /// Whether an earlier coordinator started the process.
     pub(crate) predates_failover: bool,
     stage: Stage,
@@ -153,7 +153,7 @@ impl Process {
             idle_since: started_at,
             last_group_failed: false,
             has_leftovers: false,
-            was_interrupted: false,
+            has_timed_out: false,
             predates_failover: false,
             stage,
             mode,

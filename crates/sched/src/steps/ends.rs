@@ -98,10 +98,9 @@ impl Run {
             process.running_attempts().iter().map(|run| run.attempt).collect();
         // A spec that was interrupted for its time limit has a result, so it is not in `lost`. Its own clean-up may have
         // failed with it, even if the suite has then ended in order.
-        let has_timed_out = process.last_group_failed
-            && process.stop_order().map_or(process.was_interrupted, |order| {
-                matches!(order.reason, StopReason::Hung(_))
-            });
+        let has_hung =
+            process.stop_order().is_some_and(|order| matches!(order.reason, StopReason::Hung(_)));
+        let has_timed_out = process.last_group_failed && (process.has_timed_out || has_hung);
         if has_crashed || has_timed_out || !lost.is_empty() || process.has_leftovers && !complete {
             self.schedule_cleanup(id, cluster, &lost, Some(process.worker));
         }

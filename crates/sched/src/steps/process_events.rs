@@ -61,8 +61,8 @@ impl Run {
                 self.start_attempt(id, attempt);
             }
             ProcessEvent::SpecDone { attempt, spec, state, message, .. } => {
-                process.was_interrupted |= state == SpecState::Interrupted;
-
+                process.has_timed_out |=
+                    state == SpecState::Interrupted && process.stop_order().is_none();
                 self.start_attempt(id, attempt);
                 if let Some(tallies) = self.tallies_mut(attempt.target) {
                     tallies.note_state(attempt, spec, state);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use multibeam_model::SpecState;
 use multibeam_model::link::ProcessEvent;
 use multibeam_model::remark::ClusterFinding;
 use multibeam_sched::Input;
@@ -159,22 +160,20 @@ fn a_spec_that_hangs_after_its_failure_is_cleaned_up_after() {
 
 #[test]
 fn a_spec_that_reaches_its_time_limit_is_cleaned_up_after_even_if_its_suite_ends_in_order() {
-    let mut rig = with_a_time_limit();
-    rig.wait(60);
-    rig.send_event(
-        "s1p1",
-        ProcessEvent::Sealed { attempt: crate::rig::attempt("g0#1"), failed: true },
-    );
-    rig.clear_outputs();
-    rig.send_event(
-        "s1p1",
-        ProcessEvent::Ended {
-            end: multibeam_model::outcome::ProcessEnd::Exit(1),
-            complete: true,
-            last_output: String::new(),
-        },
-    );
-    assert!(rig.take_outputs().iter().any(|order| order == "clean up s1p1"));
+    // The worker or the coordinator may notice the limit first.
+    for (seconds, state, is_cleaned) in [
+        (60, SpecState::Failed, true),
+        (0, SpecState::Interrupted, true),
+        (0, SpecState::Failed, false),
+    ] {
+        let mut rig = with_a_time_limit();
+        rig.wait(seconds);
+        rig.reports("s1p1", "g0#1", state);
+        rig.clear_outputs();
+        rig.ended("s1p1");
+        let outputs = rig.take_outputs();
+        assert_eq!(outputs.iter().any(|order| order == "clean up s1p1"), is_cleaned, "{state:?}");
+    }
 }
 
 #[test]

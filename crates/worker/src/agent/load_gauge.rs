@@ -21,6 +21,9 @@ const NODE_REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 /// The timeout of an API request, and so the largest delay that can be measured.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The timeout for listing all pods, which a large or throttling cluster needs longer for.
+const PODS_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// Measures the load of the host and the cluster, for a worker with `processes: auto`.
 #[derive(Debug)]
 pub(super) struct LoadGauge {
@@ -122,7 +125,7 @@ impl GaugeState {
         {
             self.nodes_read_at = Some(Instant::now());
             if self.requested.is_none() {
-                self.requested = timeout(REQUEST_TIMEOUT, NodeRequests::read(cluster))
+                self.requested = timeout(PODS_TIMEOUT, NodeRequests::read(cluster))
                     .await
                     .ok()
                     .and_then(Result::ok);

@@ -23,23 +23,18 @@ fn offer_watches_with(
     cluster: &Cluster<'_>,
     mut log: impl FnMut(&ReceivedRequest) -> Reply + Send + 'static,
 ) {
+    cluster.server.objects(|objects| objects.list_version = Some("1"));
     cluster.server.on(move |request, objects| {
         if request.path.ends_with("/log") {
             return Some(log(request));
         }
-        if request.method != "GET" || !request.path.ends_with('s') {
+        if !request.query.contains("watch=true") {
             return None;
         }
-        let mut body: Value = serde_json::from_str(&objects.answer(request).body).ok()?;
-        let items = body["items"].as_array()?;
-        if request.query.contains("watch=true") {
-            let lines = items
-                .iter()
-                .map(|object| format!("{}\n", json!({"type": "ADDED", "object": object})));
-            return Some(Reply::text(200, &lines.collect::<String>()));
-        }
-        body["metadata"]["resourceVersion"] = json!("1");
-        Some(Reply::json(200, &body))
+        let body: Value = serde_json::from_str(&objects.answer(request).body).ok()?;
+        let items = body["items"].as_array()?.iter();
+        let lines = items.map(|object| format!("{}\n", json!({"type": "ADDED", "object": object})));
+        Some(Reply::text(200, &lines.collect::<String>()))
     });
 }
 

@@ -122,6 +122,36 @@ fn slow_initial_concurrency_follows_the_cpus_that_nodes_really_have() {
 }
 
 #[test]
+fn initial_concurrency_is_low_on_a_full_cluster_whether_or_not_its_pods_can_be_read() {
+    let (lab, suite) = (Lab::new(), GeneratedSuite::new(&[it("passes", &[])]));
+    let cluster = lab.cluster("a");
+    cluster.server.objects(|objects| {
+        let size = json!({"cpu": "32", "memory": "128Gi", "pods": "110"});
+        let status =
+            json!({"allocatable": size, "conditions": [{"type": "Ready", "status": "True"}]});
+        objects.put("/api/v1/nodes/a", json!({"status": status}));
+        for number in 1..=3 {
+            let containers = json!([{"name": "c", "resources": {"requests": {"cpu": "10"}}}]);
+            let pod = json!({"spec": {"nodeName": "a", "containers": containers}});
+            objects.put(&format!("/api/v1/namespaces/shop/pods/p{number}"), pod);
+        }
+    });
+    for (mut refusals, basis) in [(1, "pods available"), (u32::MAX, "its pods cannot be read")] {
+        cluster.server.on(move |request, _| {
+            (request.path == "/api/v1/pods" && refusals > 0).then(|| {
+                refusals -= 1;
+                Reply::failure(429, "TooManyRequests", "later").retry_after("0")
+            })
+        });
+        let flags = kubeconfig_flags(std::slice::from_ref(&cluster));
+        let output = suite.output(&format!("plan --suite ./s.test --processes auto{flags}"), 0);
+        for part in ["starting with 4 ", "(2.0 CPUs", basis] {
+            assert!(output.contains(part), "{part}: {output}");
+        }
+    }
+}
+
+#[test]
 fn webhooks_are_cleaned_up_although_aks_has_edited_them() {
     const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
     let writer = |manager: &str, second: u32| {

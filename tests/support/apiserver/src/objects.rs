@@ -15,6 +15,8 @@ pub struct Objects {
     /// The version that `/version` returns.
     pub git_version: String,
     version: u64,
+    /// The `resourceVersion` of lists, without which a client does not watch.
+    pub list_version: Option<&'static str>,
     /// Whether the user may do everything, as access reviews say.
     pub allowed: bool,
     /// For how many reads a deleted namespace stays visible, even without finalizers.
@@ -106,6 +108,7 @@ impl Default for Objects {
             all: BTreeMap::new(),
             git_version: "v1.36.2".to_owned(),
             version: 0,
+            list_version: None,
             allowed: true,
             linger: 0,
             terminating: BTreeMap::new(),
@@ -213,7 +216,7 @@ impl Objects {
         let items = self.all.iter().filter(|(path, _)| is_in(collection, path));
         let items = items.map(|(_, object)| object).filter(|object| selection.matches(object));
         let (items, rest) = selection.page(items.collect());
-        let metadata = json!({"continue": rest});
+        let metadata = json!({"continue": rest, "resourceVersion": self.list_version});
         Reply::json(
             200,
             &json!({"kind": "List", "apiVersion": "v1", "metadata": metadata, "items": items}),

@@ -106,7 +106,7 @@ pub async fn clean_up_with_idle_check(
     // saved by older Multibeam versions have none.
     let should_scan_other_kinds = baseline.state().taken.is_some() && !scope.dead.is_empty();
     let other_objects = if should_scan_other_kinds {
-        Some(other_kinds::list_deletable_objects(cluster).await?)
+        Some(other_kinds::list_deletable_objects(cluster).await)
     } else {
         None
     };
@@ -117,10 +117,10 @@ pub async fn clean_up_with_idle_check(
         report.kept.push(CleanupEntry { kind: kept.kind, name: kept.name, why: kept.why });
     }
     let mut steps = plan.steps;
-    if let Some((objects, list_errors)) = other_objects {
-        steps.extend(other_kinds::plan_removals(objects, baseline.state(), &current, scope));
-        for error in list_errors {
-            report.is_cut_short |= error.is_transient();
+    if let Some(found) = other_objects {
+        steps.extend(other_kinds::plan_removals(found.objects, baseline.state(), &current, scope));
+        report.is_cut_short = found.is_cut_short;
+        for error in found.errors {
             let name = "the objects of one kind".to_owned();
             report.failed.push(CleanupEntry {
                 kind: LeftoverKind::Other,

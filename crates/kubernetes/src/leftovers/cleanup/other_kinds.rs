@@ -52,19 +52,31 @@ pub(crate) struct DiscoveredObject {
     pub(crate) third_party_writer: Option<String>,
 }
 
+/// The deletable objects that could be listed.
+#[derive(Debug, Default)]
+pub(crate) struct DeletableObjects {
+    pub(crate) objects: Vec<DiscoveredObject>,
+    /// Why other kinds could not be listed.
+    pub(crate) errors: Vec<ClusterError>,
+    /// Whether a retry may find more. An extension's API that is down is not worth waiting for.
+    pub(crate) is_cut_short: bool,
+}
+
+impl DeletableObjects {
+    fn add_error(&mut self, error: ClusterError) {
+        self.is_cut_short |= error.is_transient();
+        self.errors.push(error);
+    }
+}
+
 /// Lists the deletable objects of all built-in API groups. Custom resources are skipped, because they are deleted with
-/// their definitions. Also returns an error for each kind that could not be listed.
-///
-/// # Errors
-/// If API discovery fails.
-pub(crate) async fn list_deletable_objects(
-    cluster: &Cluster,
-) -> Result<(Vec<DiscoveredObject>, Vec<ClusterError>), ClusterError> {
+/// their definitions.
+pub(crate) async fn list_deletable_objects(cluster: &Cluster) -> DeletableObjects {
     let client = cluster.connection.client(RetryBudget::Full);
-    let (mut collections, mut list_errors) = (Vec::new(), Vec::new());
-    for group in discover(cluster).await?.into_iter().filter(|group| is_builtin_group(&group.name))
-    {
-        list_errors.extend(group.errors);
+    let (mut collections, mut found) = (Vec::new(), DeletableObjects::default());
+    let groups = discover(cluster).await.map_err(|error| found.add_error(error));
+    for group in groups.into_iter().flatten().filter(|group| is_builtin_group(&group.name)) {
+        found.errors.extend(group.errors);
         for kind in group
             .kinds
             .iter()
@@ -88,19 +100,18 @@ pub(crate) async fn list_deletable_objects(
     };
     let mut responses =
         stream::iter(collections.into_iter().map(list)).buffer_unordered(MAX_CONCURRENT_LISTS);
-    let mut all_objects = Vec::new();
     while let Some((listed, collection)) = responses.next().await {
         match listed {
-            Ok(listed) => all_objects.extend(
+            Ok(listed) => found.objects.extend(
                 listed
                     .into_iter()
                     .map(|metadata| DiscoveredObject::new(collection.clone(), metadata)),
             ),
             Err(error) if error.is_not_found() => {}
-            Err(error) => list_errors.push(error),
+            Err(error) => found.add_error(error),
         }
     }
-    Ok((all_objects, list_errors))
+    found
 }
 
 fn is_builtin_group(group: &str) -> bool {

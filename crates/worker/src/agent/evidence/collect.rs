@@ -138,6 +138,8 @@ pub(super) async fn collect_failure_evidence(
                     .extend(errors_in_output(pod, &text).iter().map(|line| quote(context, line)));
             }
         }
+        spec.gaps
+            .extend(objects.is_err().then(|| "its objects could not be listed in time".to_owned()));
         let objects = objects.ok().filter(|_| !snapshot.namespaces.is_empty());
         let objects = objects.map(|(list, unread)| {
             spec.gaps
