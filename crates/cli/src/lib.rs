@@ -19,7 +19,6 @@
 
 #![warn(clippy::print_stderr)]
 
-mod allocator;
 pub mod args;
 mod commands;
 mod default_results;
@@ -28,16 +27,17 @@ mod notices;
 mod product;
 mod running;
 mod runtime;
+mod service_start;
 pub mod terminal;
 pub mod view;
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
 
-pub use allocator::restart_service_with_allocator_settings;
 use error::{CliError, Exit};
 pub use running::background::detach_if_background;
 pub use runtime::queue_panic_messages;
+pub use service_start::prepare_service;
 
 /// Runs a command line, whose first element is the binary's name. If the command fails, this prints the error.
 ///

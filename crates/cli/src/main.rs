@@ -8,7 +8,7 @@ fn main() -> ExitCode {
         return exit_code;
     }
     let args = Vec::from_iter(std::env::args_os());
-    multibeam::restart_service_with_allocator_settings(&args);
+    multibeam::prepare_service(&args);
     multibeam::queue_panic_messages();
     let args = match multibeam::detach_if_background(args) {
         Ok(args) => args,

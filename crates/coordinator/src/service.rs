@@ -312,7 +312,9 @@ impl Coordinator for CoordinatorService {
         }
         let mut response = Response::new(wire::ListRunsResponse { runs });
         cancelled.write(response.metadata_mut());
-        self.hub.ledger.describe_in(response.metadata_mut());
+        if let Some(position) = self.hub.aggregators().confirmed_position() {
+            position.write(response.metadata_mut().as_mut());
+        }
         Ok(response)
     }
 

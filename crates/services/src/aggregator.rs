@@ -33,7 +33,7 @@ use multibeam_support::notice::Notices;
 use tokio::sync::mpsc;
 
 use crate::lifecycle::{
-    Addresses, DAY, ShutdownReason, install_service_signal_handlers, shut_down, start_admin_server,
+    Addresses, DAY, ShutdownReason, install_signal_handlers, shut_down, start_admin_server,
     watch_certificates, with_ipv4_fallback, write_address_file,
 };
 
@@ -83,7 +83,7 @@ pub async fn serve(
     notices: &Notices,
     abort: fn() -> !,
 ) -> Result<(), Error> {
-    let mut next_start = Some(install_service_signal_handlers()?);
+    let mut next_start = Some(install_signal_handlers()?);
     while let Some(signals) = next_start {
         next_start = serve_until_stopped(&mut settings, signals, notices, abort).await?;
     }

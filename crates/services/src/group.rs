@@ -4,12 +4,14 @@ mod backups;
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use multibeam_proto::aggregator::v1::group_client::GroupClient;
 use multibeam_proto::aggregator::v1::{
     AddMemberRequest, ListMembersRequest, ListMembersResponse, RemoveMemberRequest,
 };
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::identity::Role;
+use multibeam_rt::position::{LedgerId, Position, describe_different_ledgers};
 use multibeam_rt::replicas::Replicas;
 use multibeam_runs::grpc::{connect, site};
 use multibeam_support::error::Error;
@@ -24,6 +26,9 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long to wait for a leader when members are only listed.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long each server may take to name its ledger.
+const LEDGER_QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// For how long the leader may still count a member as alive after it has died: two election timeouts, and a margin.
 const LIVENESS_LAG: Duration = Duration::from_millis(1500);
@@ -45,9 +50,15 @@ impl AggregatorGroup {
     /// The group that has members at these URLs.
     ///
     /// # Errors
-    /// When a URL or the certificates cannot be used.
-    pub fn at(urls: &[String], tls: &Tls) -> Result<Self, Error> {
-        connect::endpoints(urls, tls).map(Self::with_endpoints)
+    /// When a URL or the certificates cannot be used, or the servers that answer have different ledgers.
+    pub async fn at(urls: &[String], tls: &Tls) -> Result<Self, Error> {
+        let endpoints = connect::endpoints(urls, tls)?;
+        let servers = Vec::from_iter(endpoints.each_server().filter(|_| urls.len() > 1));
+        let ledgers = join_all(servers.iter().map(ask_ledger)).await;
+        match describe_different_ledgers(&Vec::from_iter(ledgers.into_iter().flatten())) {
+            Some(difference) => Err(Error::input(difference)),
+            None => Ok(Self::with_endpoints(endpoints)),
+        }
     }
 
     /// Like [`Self::at`], but `urls` may also name a site. That has a default certificate for `caller`.
@@ -57,7 +68,7 @@ impl AggregatorGroup {
     pub async fn open(urls: &[String], tls: &Tls, caller: Role) -> Result<Self, Error> {
         match site::directory_from_endpoint(urls) {
             Some(site) => site::aggregators(site, tls, caller).await.map(Self::with_endpoints),
-            None => Self::at(urls, tls),
+            None => Self::at(urls, tls).await,
         }
     }
 
@@ -206,6 +217,13 @@ impl AggregatorGroup {
 /// Whether a member can have this address.
 pub fn is_member_url(address: &str) -> bool {
     ["https://", "http://"].iter().any(|scheme| address.starts_with(scheme))
+}
+
+/// A server's URL and ledger, if it answers in time.
+async fn ask_ledger(server: &Endpoints) -> Option<(&str, LedgerId)> {
+    let answer = tokio::time::timeout(LEDGER_QUERY_TIMEOUT, list_members(server.clone(), true));
+    let position = Position::read(answer.await.ok()?.ok()?.metadata().as_ref())?;
+    Some((server.current_url(), position.ledger?))
 }
 
 async fn list_members(

@@ -9,4 +9,4 @@ mod lifecycle;
 mod pod_worker;
 pub mod worker;
 
-pub use lifecycle::{Addresses, install_service_signal_handlers, install_signal_handlers};
+pub use lifecycle::{Addresses, install_signal_handlers};

@@ -15,7 +15,6 @@ use multibeam_rt::tls::Security;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::files::write_error;
 use multibeam_support::notice::Notices;
-use tokio::signal::unix::{SignalKind, signal};
 
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -87,17 +86,6 @@ pub(crate) fn start_admin_server(
 /// When the handlers cannot be installed.
 pub fn install_signal_handlers() -> Result<Signals, Error> {
     Signals::new().map_err(|error| Error::environment("cannot wait for signals").caused_by(error))
-}
-
-/// Like [`install_signal_handlers`], and keeps SIGHUP, which asks for a reload, from ending the process. It is the first
-/// thing that a service does.
-///
-/// # Errors
-/// When the handlers cannot be installed.
-pub fn install_service_signal_handlers() -> Result<Signals, Error> {
-    // The handler stays for the life of the process.
-    drop(signal(SignalKind::hangup()).or_fail(ErrorKind::Environment)?);
-    install_signal_handlers()
 }
 
 #[derive(Debug)]

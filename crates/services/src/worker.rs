@@ -31,7 +31,7 @@ use multibeam_worker::suite::process::GuardProgram;
 use tokio::sync::watch;
 
 use crate::lifecycle::{
-    DAY, install_service_signal_handlers, start_admin_server, watch_certificates, watch_ledger,
+    DAY, install_signal_handlers, start_admin_server, watch_certificates, watch_ledger,
 };
 use crate::pod_worker::{listen, own_pod, wait_until_abandoned};
 
@@ -88,7 +88,7 @@ pub async fn serve(
     registry: Option<&str>,
     notices: &Notices,
 ) -> Result<(), Error> {
-    let signals = install_service_signal_handlers()?;
+    let signals = install_signal_handlers()?;
     let setup = WorkerSetup::new(settings.suite.is_some(), registry, notices.clone())?;
     // A worker that listens on `accept` skips the per-target set-up, such as fetching the suite, because the connecting
     // `multibeam run` prepares the targets.

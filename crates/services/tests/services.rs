@@ -58,7 +58,7 @@ fn a_killed_aggregator_leads_again(host: &Host) {
     let mut aggregator = host.start("aggregator");
     aggregator.wait_until_ready();
     let urls = urls(&host.address, AGGREGATOR_PORT);
-    let members = async { AggregatorGroup::at(&urls, &plaintext())?.members().await };
+    let members = async { AggregatorGroup::at(&urls, &plaintext()).await?.members().await };
     let listed = Runtime::new().unwrap().block_on(members).unwrap().expect("a leader answers");
     let members = listed.members.iter().map(|member| (member.node, member.votes));
     assert_eq!(Vec::from_iter(members), [(1, true)]);
@@ -172,7 +172,7 @@ async fn serve(role: &str, host: &str, admin: SocketAddr) -> Result<(), Error> {
                 name: None,
                 take_over: false,
             };
-            let signals = multibeam_services::install_service_signal_handlers().unwrap();
+            let signals = multibeam_services::install_signal_handlers().unwrap();
             coordinator::serve(settings, Security::Plaintext, signals, &notices, |_, _, _| {}).await
         }
         "worker" => {

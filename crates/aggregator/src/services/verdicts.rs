@@ -7,15 +7,14 @@ use multibeam_ledger::merge::merge_target_reports;
 use multibeam_model::command::{Change, Command, Decision};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::record::{GroupRecord, RunRecord};
-use multibeam_model::{NotRunCause, TargetId};
+use multibeam_model::{NotRunCause, SpecState, TargetId};
 use multibeam_text::{count, format_error_chain};
 
 use crate::error::LedgerError;
 use crate::handle::LedgerHandle;
 use crate::render::{FileError, PayloadError, read_stored_catalog};
 
-/// Turns a complete end without all results into an incomplete one, which a resume can mend. Returns whether it did. An
-/// end with a cause says itself why specs have not run.
+/// Turns a complete end without all results into an incomplete one, which a resume can mend. Returns whether it did.
 pub(super) async fn correct_verdict(
     ledger: &LedgerHandle,
     command: &mut Command,
@@ -26,7 +25,7 @@ pub(super) async fn correct_verdict(
     let Decision::EndTarget {
         target,
         verdict: verdict @ (Verdict::Passed | Verdict::Failed),
-        cause: cause @ None,
+        cause,
         ..
     } = decision
     else {
@@ -34,6 +33,9 @@ pub(super) async fn correct_verdict(
     };
     ledger.wait_until_current().await?;
     let Some(record) = ledger.run_record(run) else { return Ok(false) };
+    if cause.is_some() && has_skipped_itself(&record, *target) {
+        return Ok(false);
+    }
     let (ledger, target, claimed) = (ledger.clone(), *target, *verdict);
     let check =
         tokio::task::spawn_blocking(move || what_is_missing(&ledger, &record, target, claimed));
@@ -41,6 +43,13 @@ pub(super) async fn correct_verdict(
     tracing::warn!(%run, %target, "a target is incomplete: {missing}");
     (*verdict, *cause) = (Verdict::Incomplete, Some(NotRunCause::Refused(missing)));
     Ok(true)
+}
+
+/// Whether a suite node has skipped the suite, whose specs then have no results.
+fn has_skipped_itself(record: &RunRecord, target: TargetId) -> bool {
+    let sessions = record.sessions.iter().filter(|(_, session)| session.target == target);
+    let mut nodes = sessions.flat_map(|(id, _)| record.counted_suite_nodes(*id));
+    nodes.any(|(.., node)| node.state == SpecState::Skipped)
 }
 
 fn what_is_missing(

@@ -308,7 +308,11 @@ async fn the_followed_log_shows_what_is_sealed_and_ends_with_the_target() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_target_is_not_complete_without_all_its_results_whatever_the_coordinator_says() {
-    for (state, verdict) in [("passed", Verdict::Passed), ("failed", Verdict::Failed)] {
+    for (state, verdict, cause) in [
+        ("passed", Verdict::Passed, None),
+        ("failed", Verdict::Failed, None),
+        ("passed", Verdict::Passed, Some(NotRunCause::Refused("it skipped itself".to_owned()))),
+    ] {
         let mut served = serve().await;
         propose_ok(&served.ledger, setup_commands()).await;
         propose_ok(
@@ -316,12 +320,8 @@ async fn a_target_is_not_complete_without_all_its_results_whatever_the_coordinat
             vec![hand_out(0, 1, 1), report(0, 1, 0, 0, state), hand_out(1, 1, 2)],
         )
         .await;
-        let end = decide(Decision::EndTarget {
-            target: TARGET,
-            verdict,
-            cause: None,
-            at: Timestamp(START),
-        });
+        let end =
+            decide(Decision::EndTarget { target: TARGET, verdict, cause, at: Timestamp(START) });
         served
             .ledger_client
             .propose(wire::ProposeRequest { commands: vec![end.encode().into()] })

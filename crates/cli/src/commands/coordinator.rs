@@ -2,7 +2,7 @@
 
 use multibeam_runs::grpc::connect;
 use multibeam_services::coordinator::{Settings, serve};
-use multibeam_services::{Addresses, install_service_signal_handlers};
+use multibeam_services::{Addresses, install_signal_handlers};
 use multibeam_support::location::{Location, Tls};
 use multibeam_web::{WebDataSource, WebServer};
 
@@ -12,7 +12,7 @@ use crate::notices::stderr_notices;
 
 /// Runs a coordinator until it is asked to stop.
 pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
-    let signals = install_service_signal_handlers()?;
+    let signals = install_signal_handlers()?;
     let security = connect::load_security(&(&args.tls).into())?;
     // Bind the web UI's address first. If binding fails, this coordinator exits before it has replaced the active one.
     let web_server = match args.web {

@@ -184,6 +184,16 @@ async fn the_run_record_is_read_only_if_the_ledger_has_unreported_results() {
 }
 
 #[tokio::test]
+async fn watchers_get_the_verdict_that_the_ledger_has_stored_instead() {
+    let mut fixture = Fixture::new();
+    let (target, cause, verdict) = (TARGET, None, Verdict::Incomplete);
+    end_target(verdict).decisions.into_iter().for_each(|end| fixture.decide(end));
+    fixture.effects.send(end_target(Verdict::Passed));
+    let events = fixture.next_outcome().await.events;
+    assert_eq!(events, [EventKind::TargetEnded { target, verdict, cause }]);
+}
+
+#[tokio::test]
 async fn a_verdict_is_no_better_than_what_the_ledger_has() {
     for (change, lost, expected) in [
         (report(attempt(0, 1), SpecState::Failed), false, Verdict::Failed),

@@ -119,6 +119,26 @@ async fn a_write_outlasts_an_outage_and_shows_it_meanwhile() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_forgotten_check_ends_with_a_new_answer_or_with_an_outage_to_announce() {
+    let group = Group::new([Answers; 3]);
+    let checks = async {
+        group.replicas.first_check().await;
+        for (behavior, is_outage) in [(Answers, false), (NO_LEADER, true)] {
+            *group.behaviors.lock().unwrap() = [behavior; 3];
+            group.replicas.forget_checks();
+            let started = Instant::now();
+            group.replicas.first_check().await;
+            assert!(started.elapsed() >= CHECK_INTERVAL, "{behavior:?}");
+            assert_eq!(group.replicas.outage().is_some(), is_outage);
+        }
+    };
+    tokio::select! {
+        never = group.replicas.monitor(|server| group.answer(server)) => match never {},
+        () = checks => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_write_fails_if_the_request_is_wrong_or_every_reachable_server_denies_it() {
     let missing = Group::new([Fails(Code::NotFound, "no such run"), Answers, Answers]);
     assert_eq!(missing.call().await.unwrap_err().message(), "no such run");

@@ -12,7 +12,7 @@ use crate::source::{Module, children, find_paths, modules, tokens};
 /// The layers of `crates/cli/src`, and what each may use. The lowest comes first.
 const LAYERS: &[(&str, &[&str])] = &[
     ("args", &[]),
-    ("allocator", &["args"]),
+    ("service_start", &["args"]),
     ("terminal", &["args"]),
     ("error", &["terminal"]),
     ("runtime", &["error", "terminal"]),

@@ -61,7 +61,7 @@ pub(super) async fn add(
     address: &str,
     no_wait: bool,
 ) -> Result<Exit, CliError> {
-    let group = changeable_group_at(location)?;
+    let group = changeable_group_at(location).await?;
     group.add(node, address).await?;
     print_line(format_args!("member {node} was added and is catching up"))?;
     if !no_wait {
@@ -77,7 +77,7 @@ pub(super) async fn remove(
     node: u64,
     force: bool,
 ) -> Result<Exit, CliError> {
-    changeable_group_at(location)?.remove(node, force).await?;
+    changeable_group_at(location).await?.remove(node, force).await?;
     print_line(format_args!("member {node} was removed"))?;
     Ok(Exit::SUCCESS)
 }
@@ -89,10 +89,10 @@ pub(super) async fn group_at(
     Ok(AggregatorGroup::open(&location.aggregator, &(&location.tls).into(), caller).await?)
 }
 
-fn changeable_group_at(location: &GroupLocation) -> Result<AggregatorGroup, CliError> {
+async fn changeable_group_at(location: &GroupLocation) -> Result<AggregatorGroup, CliError> {
     if site::directory_from_endpoint(&location.aggregator).is_some() {
         return Err(CliError::input("a site has three fixed aggregators")
             .hint("to replace one, back up the site, uninstall it, and restore it"));
     }
-    Ok(AggregatorGroup::at(&location.aggregator, &(&location.tls).into())?)
+    Ok(AggregatorGroup::at(&location.aggregator, &(&location.tls).into()).await?)
 }

@@ -1,11 +1,16 @@
 //! The services know which ledger they talk to, and start again from one that has gone back or was replaced.
 
-use crate::support::aggregator_group;
+use std::fs::File;
+use std::os::unix::fs::OpenOptionsExt as _;
+
 use multibeam_e2e::{Scratch, wait_for};
+use nix::fcntl::OFlag;
 use nix::sys::signal::Signal;
+use nix::sys::stat::Mode;
 use serde_json::json;
 
 use super::{pausing_suite, run_of, short_lease_run_of, wait_for_specs};
+use crate::support::aggregator_group;
 use crate::support::generated::{GeneratedSuite, it, marked};
 use crate::support::system::{System, serve, strings};
 
@@ -58,7 +63,8 @@ fn a_worker_that_notices_a_new_ledger_late_takes_no_spec_before() {
     let suite = GeneratedSuite::without_test_main(&[it("mounts", &["wait=3s"])]);
     let mut system = System::without_workers(&suite.scratch);
     let worker = system.worker("a", "a", "data");
-    worker.wait_for_text("connected to the active coordinator");
+    // A new ledger has no id yet. After a run, all services know it.
+    let _ = system.finish(&system.submit(run_of(&suite)), 0);
     worker.signal(Signal::SIGSTOP);
     system.replace_aggregator("empty", || {});
     system.coordinator(0).wait_for_text("has replaced ledger");
@@ -67,7 +73,7 @@ fn a_worker_that_notices_a_new_ledger_late_takes_no_spec_before() {
     worker.signal(Signal::SIGCONT);
 
     assert_eq!(system.wait_until_listed_as_ended(&run)["verdict"], "passed");
-    assert_eq!(suite.runs_of("It").len(), 1);
+    assert_eq!(suite.runs_of("It").len(), 2);
 }
 
 #[test]
@@ -91,6 +97,11 @@ fn two_ledgers_behind_one_list_are_an_error_that_names_both() {
             })
             .then_some(())
     });
+
+    for command in [&["backup", "backup"][..], &["list"], &["remove", "1"]] {
+        let refusal = system.operate(&[command, &["--aggregator", &other]].concat()).expect(3);
+        assert!(names_both(&refusal.stderr, [&system.aggregator, &other]), "{refusal:?}");
+    }
 
     system.coordinators.push(other_coordinator);
     let refusal =
@@ -168,5 +179,27 @@ fn a_reload_ends_no_service_although_none_watches_certificates() {
         service.signal(Signal::SIGHUP);
         service.signal(Signal::SIGTERM);
         let _ = service.wait().expect(0);
+    }
+}
+
+#[test]
+fn a_reload_ends_no_service_that_is_still_starting() {
+    let scratch = Scratch::new();
+    let ca = scratch.path().join("ca.pem");
+    nix::unistd::mkfifo(&ca, Mode::S_IRWXU).unwrap();
+    for line in [
+        "aggregator --listen 127.0.0.1:0",
+        "coordinator --listen 127.0.0.1:0 --aggregator https://127.0.0.1:1",
+        "worker --cluster a --coordinator https://127.0.0.1:1 --aggregator https://127.0.0.1:1",
+    ] {
+        let files = "--ca ca.pem --cert /dev/null --key /dev/null";
+        let service = scratch.start(line.split(' ').chain(files.split(' ')));
+        // The service waits for the content of this file, which turns out to be empty.
+        let mut options = File::options();
+        options.write(true).custom_flags(OFlag::O_NONBLOCK.bits());
+        let writer = wait_for("the service to read its CA", || options.open(&ca).ok());
+        service.signal(Signal::SIGHUP);
+        drop(writer);
+        let _ = service.wait().expect(3);
     }
 }
