@@ -98,10 +98,13 @@ spec:
             - sh
             - -ec
             - |
-              case $(multibeam runs --json) in
-              *'"left"'*) exec multibeam run --resume --force ;;
-              *) exec multibeam run --context=in-cluster --registry=/usr/local/bin "$@" ;;
-              esac
+              runs=$(multibeam runs --json)
+              case $runs in *'"left"'*) exec multibeam run --resume --force ;; esac
+              # A run that has ended keeps its verdict. Starting over could hide its failures.
+              for report in "$MULTIBEAM_RESULTS"/*/*/junit_01.xml; do
+                if [ -e "$report" ]; then exec multibeam attach; fi
+              done
+              exec multibeam run --context=in-cluster --registry=/usr/local/bin "$@"
             - run
           args: [--mode=certified-conformance]
           env:

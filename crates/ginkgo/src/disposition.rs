@@ -26,7 +26,7 @@ const HELD_BACK_PREFIXES: [&str; 2] =
     ["Spec skipped because an earlier spec", "Spec skipped because a BeforeAll node failed"];
 
 /// Ginkgo's message for the spec that is running when the suite times out.
-pub const SUITE_TIMEOUT_MESSAGE: &str = "A suite timeout occurred";
+const SUITE_TIMEOUT_MESSAGE: &str = "A suite timeout occurred";
 
 /// A spec's outcome, derived from its state and its failure message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

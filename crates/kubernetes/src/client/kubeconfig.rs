@@ -324,14 +324,17 @@ fn default_paths() -> Vec<PathBuf> {
     if !listed.is_empty() {
         return listed;
     }
-    // kubectl also takes the pod's account if `KUBECONFIG` names a missing file. Here a typing error in a CI job must not
-    // send the suite to the cluster of the CI system.
+    // kubectl also takes the pod's account if `KUBECONFIG` is empty or names a missing file. Here a typing error in a CI
+    // job must not send the suite to the cluster of the CI system.
     let own = std::env::home_dir().map(|home| home.join(".kube").join("config"));
     let account = Path::new(account::SERVICE_ACCOUNT_DIR);
     let is_absent = |path: &PathBuf| {
         path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
     };
-    if own.as_ref().is_none_or(is_absent) && account::has_account(account) {
+    if std::env::var_os("KUBECONFIG").is_none()
+        && own.as_ref().is_none_or(is_absent)
+        && account::has_account(account)
+    {
         return vec![account.to_owned()];
     }
     own.into_iter().collect()

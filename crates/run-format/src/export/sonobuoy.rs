@@ -22,7 +22,7 @@ use crate::input::ArchiveInput;
 pub use item::SonobuoyItem;
 
 /// The version of Sonobuoy whose layout the archive has.
-pub const SONOBUOY_VERSION: &str = "v0.57.5";
+pub const SONOBUOY_VERSION: &str = "v0.57.6";
 
 /// The file with the names of the plugins.
 pub const INFO_PATH: &str = "meta/info.json";
@@ -133,8 +133,11 @@ impl<'a, W: Write> Tarball<'a, W> {
         match metadata.verdict {
             Some(Verdict::Passed) => {}
             Some(Verdict::Failed) if items[0].has_failed() => {}
-            Some(Verdict::Incomplete)
-                if items[0].has_failed() && has_stopped_itself && !metadata.cancelled => {}
+            Some(Verdict::Incomplete) if has_stopped_itself && !metadata.cancelled => {
+                if !items[0].has_failed() {
+                    items.push(SonobuoyItem::new("the suite's timeout has elapsed", "failed"));
+                }
+            }
             Some(Verdict::Failed) => {
                 items.push(SonobuoyItem::new("a process of the suite has failed", "failed"))
             }

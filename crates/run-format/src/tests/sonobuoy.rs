@@ -2,16 +2,26 @@
 
 use std::io::{Cursor, Read};
 
-use serde_json::Value;
+use multibeam_model::outcome::Verdict;
+use serde_json::{Value, json};
 
 use crate::error::ExportError;
-use crate::export::sonobuoy::{Files, write};
+use crate::export::ExportMetadata;
+use crate::export::sonobuoy::{Files, SonobuoyItem, write};
 use crate::input::ArchiveInput;
 use crate::tests::common::{export_metadata, junit, report};
 
 fn archive(log: &[u8], declared_size: usize) -> Result<Vec<u8>, ExportError> {
-    let report = report();
-    let junit = junit(&report);
+    archive_of(&report(), &export_metadata(), log, declared_size)
+}
+
+fn archive_of(
+    report: &str,
+    metadata: &ExportMetadata,
+    log: &[u8],
+    declared_size: usize,
+) -> Result<Vec<u8>, ExportError> {
+    let junit = junit(report);
     let input = |name, bytes: usize, content| ArchiveInput {
         name,
         bytes: u64::try_from(bytes).unwrap(),
@@ -24,7 +34,7 @@ fn archive(log: &[u8], declared_size: usize) -> Result<Vec<u8>, ExportError> {
         junit: input("junit_01.xml", junit.len(), &mut xml),
     };
     let mut out = Vec::new();
-    write(&export_metadata(), files, &mut out).map(|()| out)
+    write(metadata, files, &mut out).map(|()| out)
 }
 
 struct Member {
@@ -119,6 +129,20 @@ fn the_results_match_sonobuoys_processing_of_the_junit_file() {
     });
     assert_eq!(actual.collect::<Vec<_>>(), expected);
     assert_eq!(expected.len(), 6);
+}
+
+#[test]
+fn a_run_that_times_out_between_specs_has_failed_but_lacks_no_result() {
+    let metadata = ExportMetadata { verdict: Some(Verdict::Incomplete), ..export_metadata() };
+    for (run_time, is_missing) in [(3000, false), (2999, true)] {
+        let spec = json!({"LeafNodeType": "It", "LeafNodeText": "passes", "State": "passed"});
+        let report =
+            json!([{"RunTime": run_time, "SuiteConfig": {"Timeout": 3000}, "SpecReports": [spec]}]);
+        let members = members(&archive_of(&report.to_string(), &metadata, b"", 0).unwrap());
+        let results: SonobuoyItem = serde_saphyr::from_slice(&members[8].content).unwrap();
+        assert!(results.has_failed());
+        assert_eq!(results.leaves().iter().any(|leaf| leaf.is_missing_result()), is_missing);
+    }
 }
 
 #[test]

@@ -152,9 +152,8 @@ fn add_plugin(
                 .add_json(&format!("{prefix}/{}", pod_error_path(pod)), &json!({"error": error}))?;
         }
     }
-    for subdir in [PLUGIN_RESULTS_DIR, LOGS] {
-        add_tree(tarball, &directory.join(subdir), &format!("{prefix}/{subdir}/"), &|_| true)?;
-    }
+    let results = format!("{prefix}/{PLUGIN_RESULTS_DIR}/");
+    add_tree(tarball, &directory.join(PLUGIN_RESULTS_DIR), &results, &|_| true)?;
     tarball.add_plugin_results(name, plugin_result_items(&directory, plugin))
 }
 

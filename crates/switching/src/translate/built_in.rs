@@ -11,7 +11,10 @@ use multibeam_runner::suites::repo_list::REPO_LIST_ENV;
 use multibeam_support::error::Error;
 use serde_json::{Value, json};
 
-use super::e2e::{E2eSettings, EXTRA_ARGS, FOCUS, SEPARATOR, SKIP, parse_conformance_image};
+use super::e2e::{
+    ANY_PARALLELISM, E2eSettings, EXTRA_ARGS, FOCUS, PARALLEL, SEPARATOR, SKIP,
+    parse_conformance_image,
+};
 use super::flags::Flags;
 use super::host::Host;
 
@@ -172,6 +175,11 @@ pub(super) fn write_e2e(
     host: &impl Host,
 ) -> Result<Value, Error> {
     let [focus, skip] = e2e.filters();
+    if e2e.is_parallel() && skip.is_empty() && e2e.filters() == E2eSettings::new(e2e.mode).filters()
+    {
+        // In a file, `true` would leave out the serial specs of this mode.
+        e2e.set_env(PARALLEL, ANY_PARALLELISM);
+    }
     for (name, value) in [("E2E_USE_GO_RUNNER", "true"), ("RESULTS_DIR", RESULTS_DIR)] {
         e2e.env.entry(name.to_owned()).or_insert_with(|| value.to_owned());
     }

@@ -31,6 +31,7 @@ fn a_generated_file_runs_as_the_flags_that_made_it() {
     for flags in [
         "",
         "-m certified-conformance -n mine",
+        "-m certified-conformance --e2e-parallel=true",
         "-m quick -p e2e",
         "-m conformance-lite --systemd-logs-image r/j:1",
         "--e2e-focus 'a: b # c' --e2e-skip= --e2e-parallel=true",

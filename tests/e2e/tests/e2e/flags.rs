@@ -218,10 +218,20 @@ fn flags_override_a_run_file() {
 fn the_timeout_flag_overrides_that_of_a_run_file() {
     let suite = GeneratedSuite::new(&[it("waits", &["hang"])]);
     suite.run_file(|file| file.set(&["suite", "timeout"], "24h").target("t", &["c"]));
-    let output = suite.output("run -f run.yaml --timeout 2s", 1);
+    let output = suite.start("run --plain -f run.yaml --timeout 2s").wait();
     // The time may also be up before the spec starts.
-    let messages = ["suite timeout", "the suite's timeout of 2s has elapsed"];
-    assert!(messages.iter().any(|message| output.contains(message)), "{output}");
+    let (code, text) = (output.code(), output.stdout + &output.stderr);
+    let ends = [(1, "suite timeout"), (2, "the suite's timeout of 2s has elapsed")];
+    assert!(ends.iter().any(|end| code == end.0 && text.contains(end.1)), "{code}: {text}");
+}
+
+#[test]
+fn the_processes_flag_keeps_the_workers_of_a_run_file() {
+    let scratch = Scratch::new();
+    let file = RunFile::new(&suites::shaped(suites::KUBERNETES)).target("t", &["c"]);
+    scratch.run_file("run.yaml", file.set(&["defaults", "workers"], 3).set(&["certified"], true));
+    let output = scratch.run(["plan", "-f", "run.yaml", "--processes", "2"]).expect(0).stdout;
+    assert!(output.contains("c  6 processes"), "{output}");
 }
 
 #[test]

@@ -62,13 +62,16 @@ fn the_account_stands_in_only_if_no_kubeconfig_is_named() {
         stderr.contains("v1.36.2: all conformance tests, for certification, on in-cluster"),
         "{stderr}"
     );
-    let mut mistyped = list();
-    mistyped.env("KUBECONFIG", "absent");
-    assert!(Program::start(mistyped).wait().expect(3).stderr.contains("absent"));
+    for (value, expected) in [("absent", "absent"), ("", "kubeconfig")] {
+        let mut mistyped = list();
+        mistyped.env("KUBECONFIG", value);
+        let stderr = Program::start(mistyped).wait().expect(3).stderr;
+        assert!(stderr.contains(expected), "{stderr}");
+    }
 }
 
-#[test]
-fn slow_the_example_job_resumes_in_its_next_pod() {
+/// The command of the example Job's pod.
+fn job_pod(scratch: &Scratch, cluster: &Cluster<'_>) -> Command {
     let text = fs::read_to_string(root().join("examples/kubernetes/conformance-job.yaml")).unwrap();
     let job: serde_json::Value =
         serde_saphyr::from_str(text.rsplit("---\n").next().unwrap()).unwrap();
@@ -77,12 +80,32 @@ fn slow_the_example_job_resumes_in_its_next_pod() {
     let words =
         ["command", "args"].iter().flat_map(|key| pod["containers"][0][key].as_array().unwrap());
     let words = Vec::from_iter(words.map(|word| word.as_str().unwrap()));
+    let mut command = in_pod(scratch, cluster, &words);
+    command.env("SHAPED_SCALE", "5000");
+    command.env("MULTIBEAM_RESULTS", scratch.path().join("results"));
+    command
+}
+
+#[test]
+fn slow_the_example_job_does_not_start_over_after_a_failure() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let Some(scratch) = set_up(&east) else { return };
+    let mut failing = job_pod(&scratch, &east);
+    failing.env("SHAPED_FAIL", "Kubectl version");
+    let _ = Program::start(failing).wait().expect(1);
+    let _ = Program::start(job_pod(&scratch, &east)).wait().expect(1);
+    assert_eq!(scratch.runs().len(), 1);
+}
+
+#[test]
+fn slow_the_example_job_resumes_in_its_next_pod() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let Some(scratch) = set_up(&east) else { return };
     let start = || {
-        let mut command = in_pod(&scratch, &east, &words);
-        command.env("SHAPED_SCALE", "5000").env("SHAPED_GATE", scratch.path().join("gate"));
+        let mut command = job_pod(&scratch, &east);
+        command.env("SHAPED_GATE", scratch.path().join("gate"));
         command.env("MULTIBEAM_TRACE", scratch.path().join("%c.trace"));
         Program::start(command)
     };
@@ -92,6 +115,8 @@ fn slow_the_example_job_resumes_in_its_next_pod() {
     let _ = first.wait().expect(2);
     scratch.write("gate.parallel", "");
     scratch.write("gate.serial", "");
+    let _ = start().wait().expect(0);
+    // A pod may also be evicted just after its run has ended.
     let _ = start().wait().expect(0);
     assert_eq!(scratch.runs().len(), 1);
     assert_eq!(scratch.results().target("v1.36.2")["specs"]["states"]["passed"], 402);

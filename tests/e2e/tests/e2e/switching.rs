@@ -192,7 +192,7 @@ fn slow_a_script_follows_a_run_of_its_own_plugin() {
         ! hydrophone --continue";
     let stdout = sh(&scratch, &east, script).expect(0).stdout;
     for expected in [
-        "v0.57.5\n",
+        "v0.57.6\n",
         "pod=\"sonobuoy-mine-job-global\" container=\"plugin\"\n",
         "registry.k8s.io/pause:3.10\n",
     ] {

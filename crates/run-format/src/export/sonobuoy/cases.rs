@@ -1,13 +1,13 @@
 //! Builds the test cases of `sonobuoy_results.yaml` from Ginkgo's JSON report, as Sonobuoy would from the JUnit file.
 //! Only failed specs have their output, of which the archive's JUnit file has all.
 
-use multibeam_ginkgo::disposition::SUITE_TIMEOUT_MESSAGE;
 use std::io::{BufReader, Read};
 
 use multibeam_ginkgo::render::ReportDialect;
 use multibeam_ginkgo::render::junit::{Outcome, case_name_and_outcome, timeline_text};
 use multibeam_ginkgo::report::{GoTime, SpecReport, read_reports};
 use multibeam_ginkgo::spec::full_text;
+use serde_json::Value;
 
 use super::item::SonobuoyItem;
 use crate::error::ExportError;
@@ -19,17 +19,16 @@ const MAX_FAILURE_BYTES: usize = 64 << 10;
 type SortKey = (String, GoTime);
 
 /// Builds Sonobuoy's result tree: a file item, containing a suite item, containing the cases in JUnit order. `dialect`
-/// is the suite's Ginkgo version. Also returns whether the suite was told to stop at a failure, or ran out of time.
+/// is the suite's Ginkgo version. Also returns whether the suite has stopped at a failure, or run out of time.
 pub(super) fn junit_file_item(
     report: &mut dyn Read,
     dialect: ReportDialect,
 ) -> Result<(SonobuoyItem, bool), ExportError> {
     let mut cases: Vec<(SortKey, SonobuoyItem)> = Vec::new();
-    let (mut last_error, mut has_timed_out) = (None, false);
+    let mut last_error = None;
     let suites =
         read_reports(BufReader::new(report), |spec: SpecReport| match case_item(&spec, dialect) {
             Ok(item) => {
-                has_timed_out |= spec.failure.message == SUITE_TIMEOUT_MESSAGE;
                 let texts = &spec.container_hierarchy_texts;
                 let text = full_text(texts, &spec.leaf_node_text, dialect.version());
                 cases.push(((text, spec.start_time), item));
@@ -46,8 +45,11 @@ pub(super) fn junit_file_item(
     let suite =
         SonobuoyItem::with_children(name, cases.into_iter().map(|(_, item)| item).collect());
     let file = SonobuoyItem::with_children("junit_01.xml", vec![suite]);
-    let has_stopped_itself =
-        has_timed_out || suites.iter().any(|suite| suite.suite_config.fail_fast);
+    let has_stopped_itself = suites.iter().any(|suite| {
+        let timeout = suite.suite_config.other.get("Timeout").and_then(Value::as_i64);
+        suite.suite_config.fail_fast && file.has_failed()
+            || timeout.is_some_and(|timeout| (1..=suite.run_time).contains(&timeout))
+    });
     Ok((file.with("file", "results/global/junit_01.xml").with("type", "file"), has_stopped_itself))
 }
 

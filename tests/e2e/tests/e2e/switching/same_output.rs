@@ -1,4 +1,5 @@
 //! What scripts can read from Sonobuoy v0.57.5 and Hydrophone v0.7.0, as seen with those tools on a real cluster.
+//! By their source, v0.57.6 and v0.8.0 differ only in their versions and in Hydrophone's progress lines.
 
 use super::{scratch_with_tools, sh};
 use crate::support::lab::Lab;
@@ -166,7 +167,7 @@ fn commands_without_a_run() {
         (
             "sonobuoy version",
             0,
-            &[r"Sonobuoy Version: v0\.57\.5", "Platform: linux/.*", "API Version check skipped .*"],
+            &[r"Sonobuoy Version: v0\.57\.6", "Platform: linux/.*", "API Version check skipped .*"],
         ),
         (
             "sonobuoy images",

@@ -73,7 +73,11 @@ impl Selection {
         }
         given.mode = is_certified.then_some(Mode::CertifiedConformance);
         validate_flags(&given, None, PathChecks::NOTHING, notices)?;
-        overrides.apply_to(&mut file.run)?;
+        // `workers` is a key of its own, which `--processes` leaves alone.
+        Self { processes: None, ..overrides }.apply_to(&mut file.run)?;
+        for cluster in &mut file.run.clusters {
+            cluster.processes = given.processes.unwrap_or(cluster.processes);
+        }
         Ok(file)
     }
 
