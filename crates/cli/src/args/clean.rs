@@ -12,6 +12,7 @@ use super::clusters::ClusterArgs;
 Exit status:
   0  nothing is left, or --dry-run was given
   1  something is still there: it was not confirmed, is in use, or could not be removed
+  2  a kind could not be listed. A forbidden read does not count
   3  invalid input
   4  a cluster cannot be reached")]
 pub struct CleanArgs {

@@ -12,7 +12,7 @@ use super::snapshot::JournalArgs;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Exit status:
-  0  ready: nothing was found, or only warnings
+  0  ready, or at risk: there are only warnings
   1  not ready: there is at least one error
   2  inconclusive: a check has no answer, or was interrupted. A forbidden read does not count
   3  invalid input
