@@ -18,6 +18,9 @@ pub fn sonobuoy_results(bytes: &[u8]) -> Result<SonobuoyItem, FileError> {
             max_total_scalar_bytes: usize::MAX,
         },
         with_snippet: false,
+        strict_booleans: true,
+        // Go writes output that is not UTF-8 in base64.
+        ignore_binary_tag_for_string: true,
     };
     // Plugins often write this file as JSON, which is much faster to parse.
     serde_json::from_slice(bytes)
@@ -28,6 +31,14 @@ pub fn sonobuoy_results(bytes: &[u8]) -> Result<SonobuoyItem, FileError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn details_are_read_as_go_has_written_them() {
+        let item =
+            sonobuoy_results(b"name: p\nstatus: failed\ndetails: {a: yes, b: !!binary /w==}");
+        let details = serde_json::to_string(&item.unwrap().details).unwrap();
+        assert_eq!(details, r#"{"a":"yes","b":"/w=="}"#);
+    }
 
     #[test]
     fn slow_the_output_of_a_thousand_failures_is_read() {

@@ -95,8 +95,11 @@ impl ArchiveSummaries {
 /// The names of the specs that have failed in an archive.
 pub(super) fn failed_specs(archive: &Path) -> Result<Vec<String>, Error> {
     let results = ArchiveSummaries::read(archive)?.results("e2e")?;
-    let failed = results.leaves().into_iter().filter(|test| test.has_failed());
-    Ok(failed.filter_map(|test| test.name.strip_prefix("[It] ")).map(str::to_owned).collect())
+    let tests = results.leaves();
+    // Ginkgo v1 does not mark specs.
+    let marker = if tests.iter().any(|test| test.name.starts_with("[It] ")) { "[It] " } else { "" };
+    let failed = tests.into_iter().filter(|test| test.has_failed());
+    Ok(failed.filter_map(|test| test.name.strip_prefix(marker)).map(str::to_owned).collect())
 }
 
 /// Passes one file of an archive or directory to `visit`, and returns whether the file exists.

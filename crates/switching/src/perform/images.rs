@@ -108,7 +108,8 @@ pub(super) async fn run_task(
             return print_escaped(out, &format!("{name}\n"));
         }
         ImagesTask::Delete if dry_run => {
-            return print_escaped(out, &format!("{}\n", pull_dir.display()));
+            notices.info(format_args!("would delete {}", pull_dir.display()));
+            return Ok(true);
         }
         ImagesTask::Delete => {
             return match fs::remove_dir_all(&pull_dir) {

@@ -182,7 +182,7 @@ impl Progress {
     fn new(summary: &Summary<'_>) -> Self {
         let counts = summary.targets[0].counts;
         let failures = summary.failures(0).map(|failure| failure.spec.clone()).collect();
-        let completed = counts.finished().saturating_sub(counts.failed.saturating_add(counts.lost));
+        let completed = counts.passed.saturating_add(counts.done_before);
         let (total, completed) = (counts.selected() as usize, completed as usize);
         let msg =
             if summary.status.targets[0].verdict.is_some() { "Test Suite completed" } else { "" };

@@ -202,7 +202,8 @@ impl Setup {
                     if specs.is_empty() {
                         return Err(Error::input(format!("no spec has failed in {value}")));
                     }
-                    let patterns = Vec::from_iter(specs.iter().map(|spec| quote_meta(spec) + "$"));
+                    // Without an anchor, because JUnit trims names, and a release may add a tag.
+                    let patterns = Vec::from_iter(specs.iter().map(|spec| quote_meta(spec)));
                     e2e.set_env(FOCUS, patterns.join("|"));
                     e2e.set_env(SKIP, "");
                 }

@@ -125,10 +125,7 @@ fn translated_runs_select_the_same_specs_as_the_original_tools() {
             "run --focus 'Pods should be submitted and removed' --snapshot -- --e2e-docker-config-file=/here/d.json \
              '--ginkgo.skip=a b'",
         ),
-        (
-            "sonobuoy run -p e2e --rerun-failed r.tar.gz",
-            r"run --focus '\[sig-a\] x$|y$' --snapshot",
-        ),
+        ("sonobuoy run -p e2e --rerun-failed r.tar.gz", r"run --focus '\[sig-a\] x|y' --snapshot"),
         (
             "sonobuoy run -p mine.yaml --plugin-env mine.A=b=c --plugin-env mine.B --timeout 5",
             "run --plugin-timeout 5s --plugin mine.yaml --plugin-env mine.A=b=c --plugin-env mine.B= --snapshot",

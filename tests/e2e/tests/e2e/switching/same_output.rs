@@ -129,6 +129,33 @@ fn slow_a_run_that_stops_early_has_results() {
 }
 
 #[test]
+fn skipped_specs_have_not_passed_and_every_failed_spec_runs_again() {
+    let run = "export SHAPED_TESTS=$PWD/specs SHAPED_FAIL=fails SHAPED_SKIP=skips; sonobuoy run -p e2e --wait";
+    let old = "name: e2e\nstatus: failed\nitems: [{name: old spec, status: failed}]";
+    check(&[
+        (
+            r"printf '%s [Conformance]%s\n' passes '' skips '' fails '' 'fails too' ' ' > specs",
+            0,
+            &[],
+        ),
+        (run, 0, &[".* complete +failed +Passed:  1, Failed:  2, .*"]),
+        (
+            &format!("{run} --rerun-failed $(sonobuoy retrieve)"),
+            0,
+            &[".* complete +failed +Passed:  0, Failed:  2, .*"],
+        ),
+        (
+            &format!(
+                "mkdir -p v1/plugins/e2e; echo '{old}' > v1/plugins/e2e/sonobuoy_results.yaml
+                sonobuoy gen plugin e2e --rerun-failed v1"
+            ),
+            0,
+            &[" +value: old spec"],
+        ),
+    ]);
+}
+
+#[test]
 fn slow_a_run_in_progress() {
     check(&[
         ("SHAPED_GATE=$PWD/gate sonobuoy run -p e2e -m quick --timeout 9999999", 0, &[]),
