@@ -4,9 +4,10 @@ use std::future::Future;
 use std::pin::Pin;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use multibeam_runner::Control;
-use multibeam_support::error::Error;
-use tokio::time::{Instant, sleep_until};
+use multibeam_support::error::{Error, ErrorKind};
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// If a cancel request has no response after this time, the user is warned that it probably has not reached the ledger
 /// (the run's durable record).
@@ -15,6 +16,9 @@ const CANCEL_WARNING_DELAY: Duration = Duration::from_secs(2);
 /// How long to wait for the response to a kill request. By this time the coordinator has given up writing the request
 /// to the ledger, so waiting longer is pointless.
 const KILL_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The pause before a cancel request is sent again.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 type CancelFuture = Pin<Box<dyn Future<Output = Result<(), Error>> + Send>>;
 
@@ -33,6 +37,8 @@ pub(super) struct Canceller {
     send_request: Box<dyn FnMut(bool) -> CancelFuture + Send>,
     in_flight: Option<CancelFuture>,
     presses: u32,
+    /// Whether the user knows that a cancel request has failed, and is being repeated.
+    has_failed: bool,
     /// When to tell the user that the cancel has not arrived.
     warn_at: Option<Instant>,
     /// When to give up on a kill.
@@ -49,6 +55,7 @@ impl Canceller {
             send_request: Box::new(send_request),
             in_flight: None,
             presses: 0,
+            has_failed: false,
             warn_at: None,
             kill_deadline: None,
         }
@@ -84,6 +91,13 @@ impl Canceller {
                     match response {
                         Ok(()) => self.kill_deadline = None,
                         Err(error) if self.presses > 1 => return CancelProblem::Fatal(error),
+                        Err(error) if error.kind() == ErrorKind::Environment => {
+                            let request = (self.send_request)(false);
+                            self.in_flight = Some(Box::pin(sleep(RETRY_DELAY).then(|()| request)));
+                            if !std::mem::replace(&mut self.has_failed, true) {
+                                return CancelProblem::Note(format!("cannot cancel yet: {}", error.message()));
+                            }
+                        }
                         Err(error) => {
                             return CancelProblem::Note(format!("cannot cancel: {}", error.message()));
                         }
@@ -165,6 +179,21 @@ mod tests {
         assert!(next_problem(&mut canceller).await.is_none(), "it goes on");
         canceller.handle_ctrl_c();
         assert!(matches!(next_problem(&mut canceller).await, Some(CancelProblem::Fatal(_))));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_cancel_is_repeated_until_the_coordinator_is_back() {
+        let (sender, requests) = std::sync::mpsc::channel();
+        let mut answers = [false, false, true].into_iter();
+        let mut canceller = Canceller::with_sender(move |force| {
+            sender.send(force).unwrap();
+            let answer = answers.next().unwrap().then_some(()).ok_or(Error::environment("down"));
+            Box::pin(std::future::ready(answer))
+        });
+        canceller.handle_ctrl_c();
+        assert!(matches!(next_problem(&mut canceller).await, Some(CancelProblem::Note(_))));
+        assert!(next_problem(&mut canceller).await.is_none());
+        assert_eq!(Vec::from_iter(requests.try_iter()), [false; 3]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -132,7 +132,9 @@ pub(crate) fn write_leftovers(
             }
         };
         let leftover_count = survey.leftovers.len();
-        if leftover_count == 0 {
+        if leftover_count == 0 && !survey.unseen.is_empty() {
+            print(cluster_line(&cluster.name, Role::Warn, "no leftovers in what could be read"))?;
+        } else if leftover_count == 0 {
             print(cluster_line(&cluster.name, Role::Good, "no leftovers from earlier runs"))?;
         } else {
             let text = format!("{} left", count(leftover_count, "object"));
