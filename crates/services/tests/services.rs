@@ -9,7 +9,11 @@ use std::process::{Child, Command, ExitCode};
 
 use libtest_mimic::{Arguments, Trial};
 use multibeam_fixtures::{WAIT_TIMEOUT, loopback, wait_for};
+use multibeam_proto::aggregator::v1::ListMembersRequest;
+use multibeam_proto::aggregator::v1::group_client::GroupClient;
+use multibeam_rt::position::{MISMATCH_HEADER, Position};
 use multibeam_rt::tls::Security;
+use multibeam_runs::grpc::connect;
 use multibeam_services::group::AggregatorGroup;
 use multibeam_services::{Addresses, aggregator, coordinator, worker};
 use multibeam_support::error::Error;
@@ -34,6 +38,10 @@ fn main() -> ExitCode {
     let tests = vec![
         test("services_start_in_any_order_and_stop", services_start_in_any_order_and_stop),
         test("a_killed_aggregator_leads_again", a_killed_aggregator_leads_again),
+        test(
+            "an_older_copy_lacks_an_entry_at_the_same_index",
+            an_older_copy_lacks_an_entry_at_the_same_index,
+        ),
         test("two_workers_cannot_share_a_directory", two_workers_cannot_share_a_directory),
     ];
     libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
@@ -63,6 +71,40 @@ fn a_killed_aggregator_leads_again(host: &Host) {
     let members = listed.members.iter().map(|member| (member.node, member.votes));
     assert_eq!(Vec::from_iter(members), [(1, true)]);
     aggregator.stop();
+}
+
+fn an_older_copy_lacks_an_entry_at_the_same_index(host: &Host) {
+    let runtime = Runtime::new().unwrap();
+    // The aggregator's position, for a client that relies on `known`.
+    let ask = |known: Position| {
+        runtime.block_on(async {
+            let server = connect::endpoints(&urls(&host.address, AGGREGATOR_PORT), &plaintext());
+            let mut request = tonic::Request::new(ListMembersRequest { stale: false });
+            known.write(request.metadata_mut().as_mut());
+            let answer = GroupClient::new(server.unwrap()).list_members(request).await?;
+            Ok::<_, tonic::Status>(Position::read(answer.metadata().as_ref()).unwrap())
+        })
+    };
+    let start_beyond = |index| {
+        let aggregator = host.start("aggregator");
+        let is_beyond = |now: &Position| now.ledger.is_some() && now.index > index;
+        (aggregator, wait_for("a new entry", || ask(Position::default()).ok().filter(is_beyond)))
+    };
+    let shell = |script| {
+        let status = Command::new("sh").args(["-ec", script]).current_dir(&host.dir).status();
+        assert!(status.unwrap().success());
+    };
+    let (aggregator, copied) = start_beyond(0);
+    drop(aggregator);
+    shell("cp -a ledger older");
+    let (aggregator, lost) = start_beyond(copied.index);
+    drop(aggregator);
+    shell("rm -r ledger; mv older ledger");
+
+    let (_aggregator, now) = start_beyond(lost.index - 1);
+    assert_eq!(now.ledger, lost.ledger);
+    ask(copied).unwrap();
+    assert!(ask(lost).unwrap_err().metadata().contains_key(MISMATCH_HEADER));
 }
 
 fn two_workers_cannot_share_a_directory(host: &Host) {
