@@ -10,7 +10,7 @@
 //! | `notices` | printing notices from the libraries |
 //! | [`view`] | how runs, suites, plans, and durations are shown |
 //! | [`terminal`] | text, colours, standard output and error |
-//! | `allocator` | the services' settings of glibc's allocator |
+//! | `service_start` | what a service does first: SIGHUP, and the settings of glibc's allocator |
 //! | [`args`] | the syntax of the command line |
 //!
 //! A module uses only modules that are lower in this table, and no two files import each other. `tests/repository`
