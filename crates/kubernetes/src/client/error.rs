@@ -15,7 +15,7 @@ use jiff::Timestamp;
 pub enum ClusterError {
     /// No kubeconfig was specified, and none exists at the default paths.
     #[error(
-        "cluster `{cluster}`: no kubeconfig found, searched {}, expected a kubeconfig (hint: name one with `kubeconfig` or --kubeconfig, or set KUBECONFIG)",
+        "cluster `{cluster}`: no kubeconfig found, searched {}, expected a kubeconfig (hint: name one with `kubeconfig` or --kubeconfig, or set KUBECONFIG; in a pod, --context in-cluster takes its account)",
         format_paths(.looked_at)
     )]
     NoKubeconfig {

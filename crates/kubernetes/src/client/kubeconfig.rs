@@ -119,8 +119,30 @@ impl ClusterAccess {
     fn read(&self) -> Result<(Kubeconfig, Vec<PathBuf>), ClusterError> {
         match &self.kubeconfig {
             Some(named) => self.merge_files(std::slice::from_ref(named), false),
-            None => self.merge_files(&default_paths(), true),
+            None => self.merge_files(&self.default_paths(), true),
         }
+    }
+
+    fn default_paths(&self) -> Vec<PathBuf> {
+        let variable = std::env::var_os("KUBECONFIG");
+        let listed = variable.iter().flat_map(std::env::split_paths);
+        let listed = Vec::from_iter(listed.filter(|path| !path.as_os_str().is_empty()));
+        if !listed.is_empty() {
+            return listed;
+        }
+        // kubectl also takes the pod's account if `KUBECONFIG` is empty or names a missing file. Here a typing error in
+        // a CI job must not send the suite to the cluster of the CI system. But the conformance image sets an empty
+        // `KUBECONFIG`, so the account's context can still be chosen by name.
+        let is_meant = variable.is_none() || self.context.as_deref() == Some(account::NAME);
+        let own = std::env::home_dir().map(|home| home.join(".kube").join("config"));
+        let account = Path::new(account::SERVICE_ACCOUNT_DIR);
+        let is_absent = |path: &PathBuf| {
+            path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+        };
+        if is_meant && own.as_ref().is_none_or(is_absent) && account::has_account(account) {
+            return vec![account.to_owned()];
+        }
+        own.into_iter().collect()
     }
 
     /// Merges kubeconfig files as kubectl does. Also returns the paths of the files that were read. With
@@ -270,8 +292,9 @@ pub fn resolve_context(access: &ClusterAccess) -> Result<ResolvedContext, Cluste
 /// kubeconfig that cannot be read.
 pub fn secrets_of_current_context() -> Vec<String> {
     let access = ClusterAccess { cluster: String::new(), kubeconfig: None, context: None };
-    let files =
-        Vec::from_iter(default_paths().into_iter().filter(|path| path.is_file() || path.is_dir()));
+    let files = Vec::from_iter(
+        access.default_paths().into_iter().filter(|path| path.is_file() || path.is_dir()),
+    );
     let selected = access
         .merge_files(&files, true)
         .and_then(|(all, files)| access.reduce_to_context(all, files));
@@ -315,29 +338,6 @@ fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
         }
     }
     Ok(kubeconfig)
-}
-
-fn default_paths() -> Vec<PathBuf> {
-    let listed: Vec<PathBuf> = std::env::var_os("KUBECONFIG")
-        .map(|list| std::env::split_paths(&list).filter(|p| !p.as_os_str().is_empty()).collect())
-        .unwrap_or_default();
-    if !listed.is_empty() {
-        return listed;
-    }
-    // kubectl also takes the pod's account if `KUBECONFIG` is empty or names a missing file. Here a typing error in a CI
-    // job must not send the suite to the cluster of the CI system.
-    let own = std::env::home_dir().map(|home| home.join(".kube").join("config"));
-    let account = Path::new(account::SERVICE_ACCOUNT_DIR);
-    let is_absent = |path: &PathBuf| {
-        path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
-    };
-    if std::env::var_os("KUBECONFIG").is_none()
-        && own.as_ref().is_none_or(is_absent)
-        && account::has_account(account)
-    {
-        return vec![account.to_owned()];
-    }
-    own.into_iter().collect()
 }
 
 #[cfg(test)]

@@ -62,7 +62,7 @@ fn the_account_stands_in_only_if_no_kubeconfig_is_named() {
         stderr.contains("v1.36.2: all conformance tests, for certification, on in-cluster"),
         "{stderr}"
     );
-    for (value, expected) in [("absent", "absent"), ("", "kubeconfig")] {
+    for (value, expected) in [("absent", "absent"), ("", "--context in-cluster")] {
         let mut mistyped = list();
         mistyped.env("KUBECONFIG", value);
         let stderr = Program::start(mistyped).wait().expect(3).stderr;
@@ -81,7 +81,8 @@ fn job_pod(scratch: &Scratch, cluster: &Cluster<'_>) -> Command {
         ["command", "args"].iter().flat_map(|key| pod["containers"][0][key].as_array().unwrap());
     let words = Vec::from_iter(words.map(|word| word.as_str().unwrap()));
     let mut command = in_pod(scratch, cluster, &words);
-    command.env("SHAPED_SCALE", "5000");
+    // The conformance image has an empty `KUBECONFIG`.
+    command.env("KUBECONFIG", "").env("SHAPED_SCALE", "5000");
     command.env("MULTIBEAM_RESULTS", scratch.path().join("results"));
     command
 }

@@ -10,7 +10,7 @@ use serde_json::json;
 pub const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// The name of the context, the cluster, and the user.
-const NAME: &str = "in-cluster";
+pub(super) const NAME: &str = "in-cluster";
 
 /// The variables with the address of the API server.
 const HOST: &str = "KUBERNETES_SERVICE_HOST";
