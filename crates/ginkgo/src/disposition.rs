@@ -14,6 +14,10 @@ pub const HELD_BACK_MESSAGE: &str =
 /// The reason for the failure of a suite whose specs have all passed, but whose target has not.
 pub const UNFINISHED_SUITE_REASON: &str = "the run did not finish the suite";
 
+/// The reason for the failure of a suite that timed out, but has a result for every spec. Ginkgo's own reason, the first
+/// three words, also stands for suites with specs that never started.
+pub const LATE_TIMEOUT_REASON: &str = "Suite Timeout Elapsed, after every spec had started";
+
 /// Message prefix for a spec that the run never reached.
 const NOT_RUN_PREFIX: &str = "not run: ";
 
@@ -93,11 +97,26 @@ pub fn not_run_message(reason: &str) -> String {
     format!("{NOT_RUN_PREFIX}{reason}")
 }
 
+/// Adds Ginkgo's words for a timeout to the reasons for a suite's failure, if one of `specs` was ended by it.
+pub fn name_suite_timeout<'a>(
+    reasons: &mut Vec<String>,
+    mut specs: impl Iterator<Item = &'a SpecSummary>,
+) {
+    if specs.any(|spec| spec.failure_message.as_deref() == Some(SUITE_TIMEOUT_MESSAGE)) {
+        // After more than one reason, Ginkgo moves the counts to another line than scripts expect.
+        match reasons.first_mut() {
+            Some(reason) => reason.insert_str(0, "Suite Timeout Elapsed, "),
+            None => reasons.push(LATE_TIMEOUT_REASON.to_owned()),
+        }
+    }
+}
+
 /// Whether Multibeam, rather than Ginkgo, wrote this reason for a suite's failure. If so, the report is known to list
 /// every selected spec, including those that did not run.
 pub fn is_multibeam_reason(reason: &str) -> bool {
-    [NOT_RUN_PREFIX, " lost for good", " failed outside of specs", UNFINISHED_SUITE_REASON]
+    [NOT_RUN_PREFIX, " lost for good", " failed outside of specs"]
         .iter()
+        .chain(&[UNFINISHED_SUITE_REASON, LATE_TIMEOUT_REASON])
         .any(|phrase| reason.contains(phrase))
 }
 

@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use multibeam_ginkgo::disposition::LATE_TIMEOUT_REASON;
 use multibeam_ginkgo::report::SuiteHeader;
 
 use crate::outcome::Outcome;
@@ -99,7 +100,7 @@ impl ReportedRunStatus {
 
     /// The status of a failed suite. `reasons` lists causes other than test failures, and may be empty.
     pub(crate) fn failed(reasons: &str) -> Self {
-        if reasons.is_empty() {
+        if reasons.is_empty() || reasons == LATE_TIMEOUT_REASON {
             return Self::Failed;
         }
         Self::Incomplete(IncompleteReason::OutsideOfTests(Some(reasons.to_owned())))

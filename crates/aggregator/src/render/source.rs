@@ -88,6 +88,10 @@ impl TargetReport {
         report.add_unselected()?;
         report.suite =
             suite::build_suite_header(record, spec, target, &report.discovery, &merged, end)?;
+        disposition::name_suite_timeout(
+            &mut report.suite.special_suite_failure_reasons,
+            report.entries.iter().map(|(summary, _)| summary),
+        );
         if TestedBuilds::new(&read_tested_clusters(ledger, &record.run)?, &merged).are_several() {
             report.suite.suite_labels.push(SEVERAL_BUILDS_LABEL.to_owned());
         }

@@ -227,9 +227,10 @@ pub(crate) fn spec_json(index: u32, state: &str, second: u32, output: &str) -> V
         "NumAttempts": 1,
         "CapturedStdOutErr": output,
     });
-    if state == "failed" {
+    let failures = [("failed", "expected 1 to be 2"), ("timedout", "A suite timeout occurred")];
+    if let Some((_, message)) = failures.iter().find(|(failure, _)| *failure == state) {
         report["Failure"] = json!({
-            "Message": "expected 1 to be 2",
+            "Message": message,
             "Location": {"FileName": "zoo_test.go", "LineNumber": 99},
             "FailureNodeContext": "leaf-node",
             "FailureNodeType": "It",

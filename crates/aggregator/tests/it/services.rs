@@ -224,6 +224,27 @@ async fn the_report_has_every_spec_once_and_says_what_is_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_line_of_counts_names_the_timeout_of_the_suite() {
+    let last_spec = vec![hand_out(3, 1, 1), report(3, 1, 0, 3, "passed")];
+    for (more, verdict, expected) in [
+        (Vec::new(), Verdict::Incomplete, "1 spec was not run: the run did not get to it -- 2"),
+        (last_spec, Verdict::Failed, "after every spec had started -- 3"),
+    ] {
+        let mut served = serve().await;
+        let mut commands = setup_commands();
+        commands.extend([hand_out(0, 1, 1), report(0, 1, 0, 0, "timedout"), hand_out(1, 1, 2)]);
+        commands.extend([report(1, 1, 0, 1, "passed"), report(1, 1, 1, 2, "passed")]);
+        commands.extend(more);
+        let at = Timestamp(START);
+        commands.push(decide(Decision::EndTarget { target: TARGET, verdict, cause: None, at }));
+        propose_ok(&served.ledger, commands).await;
+        let log = fetch(&mut served, Some(0), "e2e.log").await.unwrap();
+        let line = format!("\nFAIL! - Suite Timeout Elapsed, {expected} Passed | 1 Failed |");
+        assert!(log.contains(&line), "{log}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn run_json_summarizes_the_run() {
     let mut served = serve().await;
     mixed_run(&served).await;

@@ -146,6 +146,19 @@ fn a_run_that_fails_without_a_failed_test_or_runs_nothing_is_incomplete() {
 }
 
 #[test]
+fn a_timeout_leaves_a_run_incomplete_unless_every_spec_had_started() {
+    let end = |reason: &str| {
+        let report = format!(
+            r#"[{{"SpecialSuiteFailureReasons":["{reason}"],
+                "SpecReports":[{{"LeafNodeType":"It","LeafNodeText":"a","State":"timedout"}}]}}]"#
+        );
+        read(&[("report.json", &report)]).targets.remove(0).end
+    };
+    assert_eq!(end("Suite Timeout Elapsed, after every spec had started"), TargetRunStatus::Failed);
+    assert!(matches!(end("Suite Timeout Elapsed"), TargetRunStatus::Incomplete(_)));
+}
+
+#[test]
 fn a_report_and_the_junit_file_beside_it_have_the_same_specs() {
     let report = r#"[{"SuiteSucceeded":true,"SpecReports":[{"LeafNodeType":"It","LeafNodeText":"[sig-a] x",
         "State":"passed","NumAttempts":2,"MaxFlakeAttempts":2}]}]"#;
