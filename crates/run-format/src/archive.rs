@@ -37,7 +37,11 @@ impl<W: Write> Archive<W> {
         self.add_text(path, &(serde_json::to_string_pretty(content)? + "\n"))
     }
 
-    pub(crate) fn add_text(&mut self, path: &str, text: &str) -> Result<(), ExportError> {
+    /// Adds a file with this text.
+    ///
+    /// # Errors
+    /// When the output cannot be written.
+    pub fn add_text(&mut self, path: &str, text: &str) -> Result<(), ExportError> {
         self.add(path, text.len() as u64, text.as_bytes())
     }
 

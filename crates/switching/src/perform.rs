@@ -30,6 +30,9 @@ use crate::request::{Action, CurrentRunScope, Request, Tool};
 pub(crate) use current_run::forget_ended_run;
 pub(crate) use host::ThisHost;
 
+/// The version of Hydrophone whose behaviour is emulated.
+const HYDROPHONE_VERSION: &str = "v0.8.0";
+
 /// Executes a request, and returns whether it succeeded. `version` is Multibeam's version. Child commands write to the
 /// standard streams. Dropping the future terminates them, but not a test run that has already started.
 /// Sonobuoy's commands name no run, so most actions apply to the cluster's current run: the one that was started last.
@@ -70,7 +73,7 @@ pub(crate) async fn perform(
             status::show(&current_run().await?, json, show_all, out).await
         }
         Action::Logs { follow, plugin } => {
-            logs::show(&current_run().await?, follow, plugin.as_deref(), out).await
+            logs::show(&current_run().await?, follow, plugin.as_deref(), out, notices).await
         }
         Action::Retrieve { directory, filename, extract } => {
             let current = current_run().await?;
@@ -88,10 +91,15 @@ pub(crate) async fn perform(
     }?)
 }
 
-/// For Sonobuoy, this names the version whose behaviour is emulated, because scripts check for the one that they need.
+/// Names the version whose behaviour is emulated, because scripts check for the one that they need.
 async fn version_text(scope: &CurrentRunScope, short: bool, version: &str) -> String {
     match scope.tool {
-        Tool::Hydrophone => return format!("hydrophone\nmultibeam {version}\n"),
+        Tool::Hydrophone => {
+            return format!(
+                "hydrophone\n  module:   sigs.k8s.io/hydrophone\n  version:  {HYDROPHONE_VERSION}\n  \
+                 go:       none\n  revision: multibeam-{version}\n\n"
+            );
+        }
         Tool::Sonobuoy if short => return format!("{SONOBUOY_VERSION}\n"),
         Tool::Sonobuoy => {}
     }

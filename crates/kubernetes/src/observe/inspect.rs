@@ -18,6 +18,8 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 pub struct LogOptions {
     /// Whether to read the log from before the container's last restart. Ignored by [`node_log`].
     pub previous: bool,
+    /// Whether the kubelet puts the time before each line. Ignored by [`node_log`].
+    pub has_times: bool,
     /// How far back to read.
     pub since: Option<Duration>,
     /// The maximum number of lines, counted from the end of the log.
@@ -40,7 +42,7 @@ pub async fn list(cluster: &Cluster, path: &str, limit: usize) -> Result<Vec<Val
     Ok(objects)
 }
 
-/// The end of a container's log, with the time of each line, and without secrets.
+/// The end of a container's log, without secrets.
 ///
 /// # Errors
 /// If it cannot be read, for example because the container has not started.
@@ -53,10 +55,10 @@ pub async fn pod_log(
 ) -> Result<String, ClusterError> {
     let [namespace, pod, container] =
         [namespace, pod, container].map(|name| utf8_percent_encode(name, ESCAPED));
-    let LogOptions { previous, since, lines, bytes } = options;
+    let LogOptions { previous, has_times, since, lines, bytes } = options;
     let since = since.map(|since| format!("&sinceSeconds={}", since.as_secs().max(1)));
     let path = format!(
-        "/api/v1/namespaces/{namespace}/pods/{pod}/log?container={container}&timestamps=true&previous={previous}&tailLines={lines}{}",
+        "/api/v1/namespaces/{namespace}/pods/{pod}/log?container={container}&timestamps={has_times}&previous={previous}&tailLines={lines}{}",
         since.unwrap_or_default()
     );
     Ok(mask_text(&read_response_tail(cluster, &path, bytes).await?))

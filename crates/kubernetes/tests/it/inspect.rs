@@ -7,7 +7,8 @@ use serde_json::json;
 
 use crate::fake_server::{FakeApiServer, FakeServerAccess as _, Reply};
 
-const OPTIONS: LogOptions = LogOptions { previous: true, since: None, lines: 9, bytes: 30 };
+const OPTIONS: LogOptions =
+    LogOptions { previous: true, has_times: true, since: None, lines: 9, bytes: 30 };
 
 #[tokio::test]
 async fn a_list_is_read_page_by_page_up_to_its_limit_and_masked() {

@@ -65,23 +65,27 @@ fn file_item(directory: &Path, plugin: &PluginJson, file: &Path) -> SonobuoyItem
                 details: tree.details,
                 ..SonobuoyItem::with_children(name, tree.items)
             },
-            None => {
-                SonobuoyItem::with_children(name, tests.into_iter().filter_map(test_item).collect())
-            }
+            None => SonobuoyItem::with_children(name, tests.iter().map(test_item).collect()),
         },
     };
     let path = file.strip_prefix(directory).unwrap_or(file).to_string_lossy();
     item.with("file", &path).with("type", "file")
 }
 
-fn test_item(test: Test) -> Option<SonobuoyItem> {
-    test.is_counted().then(|| match test.outcome {
-        Outcome::Passed | Outcome::Flaked => SonobuoyItem::new(test.name, "passed"),
-        Outcome::Skipped(_) => SonobuoyItem::new(test.name, "skipped"),
-        Outcome::Interrupted => SonobuoyItem::new(test.name, "unknown"),
-        Outcome::Failed { .. } => SonobuoyItem {
-            details: [("failure".to_owned(), test.message().into())].into(),
-            ..SonobuoyItem::new(test.name, "failed")
-        },
-    })
+/// As in Sonobuoy, a test has no class or package in its name, and a failure has its text after its message.
+fn test_item(test: &Test) -> SonobuoyItem {
+    let name = test.unqualified_name();
+    match test.outcome {
+        Outcome::Passed | Outcome::Flaked => SonobuoyItem::new(name, "passed"),
+        Outcome::Skipped(_) => SonobuoyItem::new(name, "skipped"),
+        Outcome::Interrupted => SonobuoyItem::new(name, "unknown"),
+        Outcome::Failed { .. } => {
+            let first = test.failed_attempt().and_then(|attempt| attempt.failures.first());
+            let text = format!("{} {}", test.message(), first.map_or("", |first| &first.stack));
+            SonobuoyItem {
+                details: [("failure".to_owned(), text.trim().into())].into(),
+                ..SonobuoyItem::new(name, "failed")
+            }
+        }
+    }
 }

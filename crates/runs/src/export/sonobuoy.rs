@@ -147,9 +147,9 @@ fn add_plugin(
         let logs = format!("{pod_logs}/{}/logs/", plugin.sonobuoy_pod_name(&pod.node));
         add_tree(tarball, &directory.join(LOGS).join(&pod.node), &logs, &|_| true)?;
         if let Some(error) = &pod.error {
-            tarball
-                .archive
-                .add_json(&format!("{prefix}/{}", pod_error_path(pod)), &json!({"error": error}))?;
+            // `sonobuoy results` copies this file among its lines of JSON.
+            let line = format!("{}\n", json!({"error": error}));
+            tarball.archive.add_text(&format!("{prefix}/{}", pod_error_path(pod)), &line)?;
         }
     }
     let results = format!("{prefix}/{PLUGIN_RESULTS_DIR}/");

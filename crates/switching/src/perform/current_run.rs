@@ -105,8 +105,11 @@ impl CurrentRunLink {
         notices: &Notices,
     ) -> Result<Self, Error> {
         let current = Self::at_address(scope, notices)?;
-        let Some(run) = current.linked_run() else { return Ok(current) };
-        match connect(scope).await {
+        let connected = connect(scope).await;
+        let Some(run) = current.linked_run() else {
+            return connected.map(|_| current).map_err(|error| cluster_error(&error));
+        };
+        match connected {
             Ok((_, cluster, _)) => current.forget_if_other_cluster(&cluster)?,
             Err(error) if error.is_transient() || run.is_in_progress() => {
                 let error = cluster_error(&error);

@@ -45,28 +45,15 @@ pub(super) async fn delete(
         let path = run.directory.path().display();
         notices.info(format_args!("the results of the run stay in {path}"));
     }
-    let cluster = async {
-        let (cluster, ..) = connect(scope).await?;
-        if let Some(run) = &run {
-            delete_namespaces(&cluster, &run.directory.name()).await?;
-        }
-        Ok::<_, ClusterError>(cluster)
-    };
-    let cluster = match cluster.await {
-        Ok(cluster) => Some(cluster),
-        Err(error) if wait.is_some() && scope.tool == Tool::Sonobuoy => {
-            return Err(cluster_error(&error));
-        }
-        Err(error) => {
-            let error = cluster_error(&error);
-            notices.warn(format_args!("namespaces of the run may still be there: {error}"));
-            None
-        }
-    };
+    let (cluster, ..) = connect(scope).await.map_err(|error| cluster_error(&error))?;
+    if let Some(run) = &run {
+        let deleted = delete_namespaces(&cluster, &run.directory.name()).await;
+        deleted.map_err(|error| cluster_error(&error))?;
+    }
     // Clean before waiting: leftovers such as an APIService without a backend can block the deletion of namespaces.
     let mut is_clean = !all || run_multibeam_clean(scope, false, notices).await?;
-    if let Some((cluster, wait)) = cluster.as_ref().zip(wait.as_ref()) {
-        wait_for_deletion(cluster, &run_link, wait.limit, notices).await?;
+    if let Some(wait) = &wait {
+        wait_for_deletion(&cluster, &run_link, wait.limit, notices).await?;
         // If the first clean-up was incomplete, try again: deleting the namespaces may have removed what remained.
         is_clean = is_clean || run_multibeam_clean(scope, false, notices).await?;
     }

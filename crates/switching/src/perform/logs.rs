@@ -14,6 +14,7 @@ use multibeam_run_format::layout::E2E_LOG;
 use multibeam_run_format::plugins::LOGS;
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_support::files::read_text;
+use multibeam_support::notice::Notices;
 use multibeam_text::sanitize_lines;
 
 use super::child_process::{is_stdout_closed, print_escaped, run_command};
@@ -29,8 +30,12 @@ pub(super) async fn show(
     follow: bool,
     plugin: Option<&str>,
     out: &mut dyn Write,
+    notices: &Notices,
 ) -> Result<bool, Error> {
-    let run = run_link.require_run()?;
+    // As in Sonobuoy, having no logs is no failure: scripts collect them even if the run did not start.
+    let Ok(run) = run_link.require_run().inspect_err(|error| notices.warn(error)) else {
+        return Ok(true);
+    };
     let is_wanted = |name: &str| plugin.is_none_or(|plugin| plugin == name);
     let header = |pod: &str, container: &str| {
         format!("namespace={:?} pod={pod:?} container={container:?}\n", run_link.namespace)

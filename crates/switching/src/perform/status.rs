@@ -8,6 +8,7 @@ use std::io::{self, IsTerminal as _, Write};
 use std::path::Path;
 use std::time::Duration;
 
+use multibeam_ginkgo::report::GoTime;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
 use multibeam_run_format::export::sonobuoy::SonobuoyItem;
@@ -17,7 +18,6 @@ use multibeam_run_format::summary::Summary;
 use multibeam_support::error::{Error, ErrorKind};
 use multibeam_text::sanitize_line;
 use serde::Serialize;
-use serde_json::{Value, json};
 
 use super::archive::ArchiveSummaries;
 use super::child_process::{is_stdout_closed, print_escaped};
@@ -35,7 +35,16 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(20);
 struct Status {
     plugins: Vec<Plugin>,
     status: &'static str,
-    tar_info: Value,
+    tar_info: TarInfo,
+}
+
+/// The archive of a run.
+#[derive(Default, Serialize)]
+struct TarInfo {
+    name: String,
+    created: GoTime,
+    sha256: String,
+    size: u64,
 }
 
 /// A plugin on a node.
@@ -89,9 +98,7 @@ pub(super) async fn show(
 
 impl Status {
     fn without_archive(plugins: Vec<Plugin>, status: &'static str) -> Self {
-        let tar_info =
-            json!({"name": "", "created": "0001-01-01T00:00:00Z", "sha256": "", "size": 0});
-        Self { plugins, status, tar_info }
+        Self { plugins, status, tar_info: TarInfo::default() }
     }
 }
 
@@ -152,27 +159,27 @@ async fn plugins_in_progress(run: &CurrentRun) -> Vec<Plugin> {
     );
     for (_, plugin) in run.plugins() {
         let status = if plugin.state == PluginState::Ended { COMPLETE } else { RUNNING };
-        let nodes = plugin.pods.iter().map(|pod| pod.node.as_str());
-        rows.extend(nodes.chain(plugin.pods.is_empty().then_some(JOB_NODE_NAME)).map(|node| {
-            Plugin {
-                plugin: plugin.name.clone(),
-                node: node.to_owned(),
-                status,
-                ..Plugin::default()
-            }
+        let pods = plugin.pods.iter();
+        let nodes = pods.map(|pod| (&*pod.node, if pod.error.is_some() { FAILED } else { status }));
+        let unplaced = plugin.pods.is_empty().then_some((JOB_NODE_NAME, status));
+        rows.extend(nodes.chain(unplaced).map(|(node, status)| Plugin {
+            plugin: plugin.name.clone(),
+            node: node.to_owned(),
+            status,
+            ..Plugin::default()
         }));
     }
     rows
 }
 
-/// The row of the plugin e2e, with the progress of the suite.
+/// The row of the plugin e2e. It has no progress until the specs are known, because "Remaining: 0" reads as the end.
 fn e2e_plugin_row(summary: &Summary<'_>) -> Option<Plugin> {
     let target = summary.status.targets.first()?;
     Some(Plugin {
         plugin: "e2e".to_owned(),
         node: JOB_NODE_NAME.to_owned(),
         status: if target.verdict.is_some() { COMPLETE } else { RUNNING },
-        progress: Some(Progress::new(summary)),
+        progress: target.prepared.then(|| Progress::new(summary)),
         ..Plugin::default()
     })
 }
@@ -237,7 +244,7 @@ fn final_status(run_link: &CurrentRunLink, run_results: &RunResults) -> Result<S
     let (sha256, size) =
         digest(&path).map_err(|error| Error::from_error_text(ErrorKind::Environment, &error))?;
     let tar_info =
-        json!({"name": name, "created": run_results.summary.ended, "sha256": sha256, "size": size});
+        TarInfo { name, created: run_results.summary.ended.unwrap_or_default(), sha256, size };
     plugins.sort_by(|a, b| (&a.plugin, &a.node).cmp(&(&b.plugin, &b.node)));
     Ok(Status {
         plugins,
@@ -289,4 +296,23 @@ fn table(status: &Status, show_all: bool) -> String {
         _ => "Sonobuoy has failed. You can see what happened with `sonobuoy logs`.",
     };
     format!("{}\n{footer}\n", String::from_iter(rows.iter().map(line)))
+}
+
+#[cfg(test)]
+mod tests {
+    use multibeam_model::status::TargetStatus;
+
+    use super::*;
+
+    #[test]
+    fn there_is_no_progress_until_the_specs_are_known() {
+        let progress = |prepared, selected| {
+            let targets = vec![TargetStatus { prepared, selected, ..TargetStatus::default() }];
+            let status = Cow::Owned(RunStatus { targets, ..RunStatus::default() });
+            let row = e2e_plugin_row(&Summary::from_live_status(status)).unwrap();
+            row.progress.as_ref().map(Progress::text)
+        };
+        assert_eq!(progress(false, 0), None);
+        assert_eq!(progress(true, 3).unwrap(), "Passed:  0, Failed:  0, Remaining:  3");
+    }
 }

@@ -56,7 +56,7 @@ pub(super) fn definition(flags: &mut Flags, host: &impl Host) -> Result<String, 
     drop_empty(&mut plugin);
     let text = to_yaml(&plugin).or_fail(ErrorKind::Input)?;
     PluginDefinition::parse(&text).or_fail(ErrorKind::Input)?;
-    Ok(text)
+    Ok(text + "\n")
 }
 
 /// The container's variables from `--env`. A name without a value removes the variable.

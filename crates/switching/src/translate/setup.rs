@@ -91,10 +91,11 @@ pub(super) struct Variable {
     pub(super) value: String,
 }
 
-/// Takes the flags that Sonobuoy ignores beside `--file`.
+/// Takes the flags of a run, which Sonobuoy ignores beside `--file`, and in `wait`.
 pub(super) fn ignore_flags(flags: &mut Flags) {
+    let variables = E2E_VARIABLE_FLAGS.map(|(flag, _)| flag);
     flags.take_without_effect(
-        &[&PLUGIN_FLAGS[..], &E2E_VARIABLE_FLAGS.map(|(flag, _)| flag), &["timeout"]].concat(),
+        &[&PLUGIN_FLAGS[..], &NO_EFFECT_FLAGS, &variables, &["timeout"]].concat(),
     );
 }
 

@@ -7,7 +7,7 @@ use multibeam_support::error::Error;
 use super::flags::{Flags, Syntax, invalid_value, unsupported};
 use super::gen_plugin;
 use super::host::Host;
-use super::setup::take_release;
+use super::setup::{ignore_flags, take_release};
 use super::sonobuoy_run::{
     Files, Generated, RUN_WAIT_MINUTES, WAIT_WITHOUT_VALUE, take_wait_options, translate_gen,
     translate_run,
@@ -150,7 +150,8 @@ async fn translate(
     let positional = positional.strip_prefix(&["help"]).unwrap_or(&positional);
     flags.take_without_effect(&LOG_FLAGS);
     let files = match positional {
-        ["run"] | ["gen", ..] => Files::take(&mut flags, positional == ["run"], host),
+        ["run" | "wait"] => Files::take(&mut flags, true, host),
+        ["gen", ..] => Files::take(&mut flags, false, host),
         _ => Ok(Files::default()),
     };
     let scope = take_scope(&mut flags);
@@ -231,6 +232,7 @@ fn scope_of_run(args: &[String]) -> Option<CurrentRunScope> {
 fn translate_other_command(flags: &mut Flags, positional: &[&str]) -> Result<Action, Error> {
     Ok(match positional {
         ["wait"] => {
+            ignore_flags(flags);
             flags.default_to("wait", vec![WAIT_WITHOUT_VALUE.to_owned()]);
             Action::Wait(
                 take_wait_options(flags, RUN_WAIT_MINUTES)?
@@ -259,7 +261,7 @@ fn translate_other_command(flags: &mut Flags, positional: &[&str]) -> Result<Act
         ["images", task @ ("list" | "pull" | "push" | "download" | "delete")] => {
             translate_images(flags, task)?
         }
-        ["gen", "default-image-config"] => Action::Print(default_repo_list()),
+        ["gen", "default-image-config"] => Action::Print(default_repo_list() + "\n"),
         ["version"] => Action::Version { short: flags.take_bool("short")? },
         _ => {
             let alternative = UNSUPPORTED_COMMANDS

@@ -37,8 +37,12 @@ pub(super) struct Files {
 
 impl Files {
     /// Reads the files. This comes first, because they may name the namespace.
-    pub(super) fn take(flags: &mut Flags, is_run: bool, host: &impl Host) -> Result<Self, Error> {
-        if let Some(file) = is_run.then(|| flags.take_value("file")).flatten() {
+    pub(super) fn take(
+        flags: &mut Flags,
+        takes_manifest: bool,
+        host: &impl Host,
+    ) -> Result<Self, Error> {
+        if let Some(file) = takes_manifest.then(|| flags.take_value("file")).flatten() {
             ignore_flags(flags);
             let text = host.read(Path::new(if file == "-" { "/dev/stdin" } else { &file }))?;
             let (config, plugins) =

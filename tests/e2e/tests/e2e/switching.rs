@@ -205,6 +205,9 @@ fn slow_a_script_follows_a_run_of_its_own_plugin() {
         ["mine", "running"]
     );
     assert_eq!(text("out/plugins/mine/results/global/out"), "data\n");
+    // Sonobuoy prints a plugin's lines without their times.
+    let requests = east.server.log();
+    assert!(requests.iter().any(|request| request.query.contains("=plugin&timestamps=false")));
 }
 
 #[test]

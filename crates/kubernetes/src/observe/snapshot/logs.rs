@@ -19,7 +19,7 @@ const MAX_CONCURRENT_READS: usize = 4;
 
 /// How much is kept of the end of a container's log.
 const CONTAINER_LOG_LIMITS: LogOptions =
-    LogOptions { previous: false, since: None, lines: 50_000, bytes: 4 << 20 };
+    LogOptions { previous: false, has_times: true, since: None, lines: 50_000, bytes: 4 << 20 };
 
 /// How much is kept of the end of a node's journal.
 const JOURNAL_LOG_LIMITS: LogOptions =

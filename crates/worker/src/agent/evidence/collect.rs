@@ -56,8 +56,13 @@ const LOG_READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// fails.
 const PREFETCH_INTERVAL: Duration = Duration::from_secs(30);
 
-const DEFAULT_LOG_OPTIONS: LogOptions =
-    LogOptions { previous: false, since: None, lines: 1_000, bytes: MAX_LOG_BYTES };
+const DEFAULT_LOG_OPTIONS: LogOptions = LogOptions {
+    previous: false,
+    has_times: true,
+    since: None,
+    lines: 1_000,
+    bytes: MAX_LOG_BYTES,
+};
 
 /// Logs that were read before a failure.
 #[derive(Clone, Debug, Default)]

@@ -19,8 +19,12 @@ fn set_cluster_uid(cluster: &Cluster<'_>, uid: &str) {
 }
 
 fn assert_no_run(scratch: &Scratch, cluster: &Cluster<'_>, command: &str) {
-    let ProgramOutput { stdout, stderr, .. } =
-        sh(scratch, cluster, command).expect(if command.ends_with("retrieve") { 2 } else { 1 });
+    let status = match command.rsplit(' ').next() {
+        Some("logs") => 0,
+        Some("retrieve") => 2,
+        _ => 1,
+    };
+    let ProgramOutput { stdout, stderr, .. } = sh(scratch, cluster, command).expect(status);
     assert!(stdout.is_empty() && stderr.contains("there is no run"), "{command}: {stdout}{stderr}");
 }
 
@@ -55,6 +59,10 @@ fn slow_a_run_is_shown_if_its_cluster_is_down_but_not_if_access_is_denied() {
     let ProgramOutput { stdout, stderr, .. } = sh(&scratch, &east, "sonobuoy status").expect(0);
     assert!(stdout.contains("Sonobuoy has completed"), "{stdout}");
     assert!(stderr.contains("this is the last run at the cluster's address"), "{stderr}");
+    for command in ["sonobuoy logs -n other", "sonobuoy retrieve -n other", "sonobuoy delete"] {
+        let stderr = sh(&scratch, &east, command).expect(1).stderr;
+        assert!(!stderr.contains("there is no run"), "{command}: {stderr}");
+    }
 }
 
 #[test]

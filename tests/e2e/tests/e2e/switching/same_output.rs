@@ -1,5 +1,4 @@
-//! What scripts can read from Sonobuoy v0.57.5 and Hydrophone v0.7.0, as seen with those tools on a real cluster.
-//! By their source, v0.57.6 and v0.8.0 differ only in their versions and in Hydrophone's progress lines.
+//! What scripts can read from Sonobuoy v0.57.6 and Hydrophone v0.8.0, as seen with those tools on a real cluster.
 
 use super::{scratch_with_tools, sh};
 use crate::support::lab::Lab;
@@ -34,6 +33,7 @@ const COMPLETED: &str = r"Sonobuoy has completed\. Use `sonobuoy retrieve` to ge
 fn a_run_that_fails() {
     check(&[
         ("sonobuoy retrieve", 2, &[]),
+        ("sonobuoy logs", 0, &[]),
         (
             "SHAPED_FAIL='Kubectl diff' sonobuoy run -n mine --wait --e2e-focus 'Kubectl (diff|version)'",
             0,
@@ -54,7 +54,15 @@ fn a_run_that_fails() {
         (
             "sonobuoy status -n mine --json",
             0,
-            &[r#".*"timestamp":"[^"]+","msg":"Test Suite completed".*\],"status":"complete",.*"#],
+            &[
+                r#".*"timestamp":"[^"]+","msg":"Test Suite completed".*\],"status":"complete",.*"#,
+                r#".*"tar-info":\{"name":"[^"]+","created":"[^"]+","sha256":"[0-9a-f]{64}","size":[0-9]+\}\}"#,
+            ],
+        ),
+        (
+            r#"echo '{"Namespace":"mine"}' > config; sonobuoy wait --wait --config config -m quick --skip-preflight"#,
+            0,
+            &["[0-9:]{8} Sonobuoy has completed.*"],
         ),
         (
             "sonobuoy logs -n mine",
@@ -156,6 +164,26 @@ fn skipped_specs_have_not_passed_and_every_failed_spec_runs_again() {
 }
 
 #[test]
+fn slow_the_tests_of_a_plugin_keep_their_names_and_texts() {
+    let script = r#"cd $SONOBUOY_RESULTS_DIR; echo \"<testsuite name='s'><testcase name='a'/><testcase name='b'><failure message='m'>text</failure></testcase></testsuite>\" > r.xml"#;
+    let generate = format!(
+        r#"sonobuoy gen plugin -n mine -i i -f junit -c sh -a -c -a "{}" > mine.yaml
+        sonobuoy gen plugin -n broken -i i -c false > broken.yaml"#,
+        script.replace('$', r"\$")
+    );
+    check(&[
+        (&generate, 0, &[]),
+        ("sonobuoy run --wait -p mine.yaml -p broken.yaml >&2", 0, &[]),
+        ("sonobuoy results $(sonobuoy retrieve) -p mine", 0, &["Total: 2", "Failed tests:", "b"]),
+        (
+            "sonobuoy results $(sonobuoy retrieve) -m detailed -s",
+            0,
+            &[r#"\{"name":"b","status":"failed",.*"failure":"m text"\}\}"#, r#"\{"error":".*"\}"#],
+        ),
+    ]);
+}
+
+#[test]
 fn slow_a_run_in_progress() {
     check(&[
         ("SHAPED_GATE=$PWD/gate sonobuoy run -p e2e -m quick --timeout 9999999", 0, &[]),
@@ -189,8 +217,39 @@ fn hydrophone_prints_the_log_of_the_suite() {
 }
 
 #[test]
+fn slow_hydrophone_stops_early_with_the_last_lines_of_ginkgo() {
+    let run = "hydrophone --focus 'Kubectl (diff|version)' -p 1 -o out --extra-ginkgo-args";
+    // Ginkgo gives no reason here, but Multibeam always says when specs were not run.
+    let fail_fast =
+        r"FAIL! - 1 spec was not run: .* -- 0 Passed \| 1 Failed \| 0 Pending \| 401 Skipped";
+    // The time may also be up before a spec starts.
+    let timeout =
+        r"FAIL! - (Suite Timeout Elapsed.* -- 0 Passed .*|2 specs were not run: .*timeout.*)";
+    check(&[
+        (&format!("SHAPED_FAIL=. {run}=--fail-fast=true"), 1, &[fail_fast, "Test Suite Failed"]),
+        ("cat out/e2e.log", 0, &[fail_fast]),
+        (&format!("SHAPED_SCALE=0.001 {run}=--timeout=3s"), 1, &[timeout, "Test Suite Failed"]),
+        ("cat out/e2e.log", 0, &[timeout]),
+    ]);
+}
+
+#[test]
+fn slow_hydrophone_continues_after_an_interrupt() {
+    let start = "SHAPED_GATE=$PWD/gate hydrophone --focus 'Kubectl diff' 2> progress &
+        until grep -qs 'following run' progress; do kill -0 $!; sleep 0.1; done; kill $!; wait $! || true";
+    check(&[
+        (start, 0, &[]),
+        ("hydrophone --focus 'Kubectl version'", 1, &[]),
+        ("touch gate.parallel gate.serial; hydrophone --continue -o out", 0, &["SUCCESS! -- 1 .*"]),
+        ("ls out", 0, &[r"e2e\.log", r"junit_01\.xml"]),
+    ]);
+}
+
+#[test]
 fn commands_without_a_run() {
     check(&[
+        ("hydrophone --version", 0, &["hydrophone", r"  version:  v0\.8\.0"]),
+        ("sonobuoy gen plugin -n a -i b", 0, &["  name: plugin", ""]),
         (
             "sonobuoy version",
             0,
