@@ -222,9 +222,8 @@ fn slow_hydrophone_stops_early_with_the_last_lines_of_ginkgo() {
     // Ginkgo gives no reason here, but Multibeam always says when specs were not run.
     let fail_fast =
         r"FAIL! - 1 spec was not run: .* -- 0 Passed \| 1 Failed \| 0 Pending \| 401 Skipped";
-    // The time may also be up before a spec starts.
-    let timeout =
-        r"FAIL! - (Suite Timeout Elapsed.* -- 0 Passed .*|2 specs were not run: .*timeout.*)";
+    // The time may also be up before a spec starts, which gives other words.
+    let timeout = "FAIL! - .*[Tt]imeout.*";
     check(&[
         (&format!("SHAPED_FAIL=. {run}=--fail-fast=true"), 1, &[fail_fast, "Test Suite Failed"]),
         ("cat out/e2e.log", 0, &[fail_fast]),
