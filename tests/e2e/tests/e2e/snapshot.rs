@@ -35,8 +35,11 @@ pub(crate) fn populate_cluster(cluster: &Cluster<'_>) {
                 Reply::json(200, &json!({"kubeletconfig": {"enableSystemLogQuery": path.contains("/open/")}}))
             }
             "logs" => Reply::text(200, &format!("from the kubelet {}\n", request.query)),
-            "log" if is_journal_pod => Reply::text(200, "TIME from a pod, password=hunter2\n"),
-            "log" => Reply::text(200, "login with password=hunter2\n"),
+            "log" if is_journal_pod => {
+                let time = if request.query.contains("timestamps=true") { "TIME " } else { "" };
+                Reply::text(200, &format!("{time}from a pod, password=hunter2\n"))
+            }
+            "log" if !path.contains("-plugins-") => Reply::text(200, "login with password=hunter2\n"),
             _ if is_journal_pod => {
                 let mut pod = objects.all.get(path)?.clone();
                 let waiting = json!({"name": "journal", "image": "", "imageID": "", "ready": false, "restartCount": 0,

@@ -87,14 +87,10 @@ impl<'a> JournalPods<'a> {
             sleep(POLL_INTERVAL).await;
         };
         let log = pod_log(self.cluster, namespace, node, CONTAINER, options).await?;
-        // Strip the timestamp that the kubelet adds to each line.
-        let mut lines = log
-            .split_inclusive('\n')
-            .map(|line| line.split_once(' ').map_or(line, |(_, rest)| rest));
         if !has_succeeded {
-            return Err(JournalError::Failed(lines.next_back().unwrap_or("").trim().to_owned()));
+            return Err(JournalError::Failed(log.lines().last().unwrap_or("").trim().to_owned()));
         }
-        Ok(lines.collect())
+        Ok(log)
     }
 
     /// Deletes the namespace, with all pods.

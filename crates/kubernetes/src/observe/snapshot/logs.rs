@@ -23,7 +23,7 @@ const CONTAINER_LOG_LIMITS: LogOptions =
 
 /// How much is kept of the end of a node's journal.
 const JOURNAL_LOG_LIMITS: LogOptions =
-    LogOptions { lines: 100_000, bytes: 16 << 20, ..CONTAINER_LOG_LIMITS };
+    LogOptions { has_times: false, lines: 100_000, bytes: 16 << 20, ..CONTAINER_LOG_LIMITS };
 
 /// The size limit for a kubelet's `/configz`.
 const SETTINGS_BYTES: usize = 1 << 20;
@@ -149,8 +149,8 @@ async fn save_node(
 }
 
 fn save_journal(writer: &SnapshotWriter, path: &str, journal: &str) -> io::Result<()> {
-    // Assume truncation from two thirds of the byte limit, because removing secrets and kubelet timestamps shrinks a
-    // journal after it is truncated.
+    // Assume truncation from two thirds of the byte limit, because masking secrets shrinks a journal after it is
+    // truncated.
     if journal.len() > JOURNAL_LOG_LIMITS.bytes / 3 * 2
         || journal.lines().count() >= JOURNAL_LOG_LIMITS.lines as usize
     {
