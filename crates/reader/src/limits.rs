@@ -14,7 +14,7 @@ pub(crate) const MAX_INNER_ARCHIVES: usize = 200;
 pub const MAX_BUILD_FILE_BYTES: u64 = 4 << 20;
 
 /// Bytes of a plugin's file in Sonobuoy's own format.
-pub const MAX_MANUAL_FILE_BYTES: u64 = 64 << 20;
+pub(crate) const MAX_MANUAL_FILE_BYTES: u64 = 64 << 20;
 
 /// YAML nodes of a plugin's file in Sonobuoy's own format.
 pub(crate) const MAX_MANUAL_YAML_NODES: usize = 2_000_000;

@@ -1,10 +1,13 @@
 //! Reads the results of a run's Sonobuoy-style plugins. A plugin's tests count as tests of the target (configuration
 //! under test) that it ran on, under the name `plugin NAME: TEST`.
 
+mod tree;
+
 use crate::attempt::AttemptFailure;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fs::{self, File};
+use std::io::{self, BufRead};
 use std::path::{Path, PathBuf};
 
 use multibeam_files::{WalkError, walk};
@@ -25,6 +28,7 @@ use crate::formats::{self, go, junit, manual};
 use crate::limits::{MAX_RUN_FILES, MAX_SUMMARY_BYTES};
 use crate::outcome::Outcome;
 use crate::test::{Test, TestRole};
+pub use tree::file_item;
 
 /// The prefix of plugin test names.
 const TEST_NAME_PREFIX: &str = "plugin ";
@@ -43,7 +47,7 @@ pub struct PluginResults {
     pub tests: Vec<Test>,
     /// The status according to the result files that were read. It does not account for pods that delivered no results.
     pub end: TargetRunStatus,
-    /// The error from the first file that could not be read.
+    /// The error from the first file that could not be read. It names the file within the target's directory.
     pub error: Option<ReadError>,
 }
 
@@ -104,15 +108,8 @@ pub fn result_files(
     Ok(files)
 }
 
-/// The tests in one file of a plugin, without the plugin prefix in their names.
-///
-/// # Errors
-/// When it is not in the plugin's format.
-pub fn file_tests(record: &PluginJson, file: &Path) -> Result<Vec<Test>, ReadError> {
-    let mut content = FileResults::default();
-    read_file(record.result_format, file, &mut content)
-        .map_err(|error| ReadError::file(file, error))?;
-    Ok(merge_tests(Vec::new(), content.take_tests()))
+fn open_as_utf8(path: &Path) -> io::Result<impl BufRead> {
+    Ok(formats::detect_and_decode(&file_name_lossy(path), true, File::open(path)?)?.1)
 }
 
 /// Parses one result file into `content`. A file with only data and no tests yields the synthetic test
@@ -122,10 +119,7 @@ fn read_file(
     path: &Path,
     content: &mut FileResults,
 ) -> Result<(), FileError> {
-    let input = || {
-        formats::detect_and_decode(&file_name_lossy(path), true, File::open(path)?)
-            .map(|(_, input)| input)
-    };
+    let input = || open_as_utf8(path);
     let counts_before = content.case_count_and_bytes;
     let is_data_only = match format {
         ResultFormat::Raw => true,
@@ -151,12 +145,14 @@ fn read_file(
 pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
     let directory = target_dir.join(PLUGINS).join(&record.name);
     let (mut content, mut error) = (FileResults::default(), None);
+    let file_error =
+        |path: &Path, error| ReadError::file(path.strip_prefix(target_dir).unwrap_or(path), error);
     // Each test, with the nodes on which it has failed.
     let mut by_name: BTreeMap<(String, u32), (Test, Vec<&str>)> = BTreeMap::new();
     for pod in record.pods.iter().filter(|pod| pod.error.is_none()) {
         let files = result_files(&directory, record, &pod.node).and_then(|files| {
             if files.is_empty() {
-                Err(ReadError::file(
+                Err(file_error(
                     &directory.join(PLUGIN_RESULTS_DIR).join(&pod.node),
                     FileError::NoResultFile,
                 ))
@@ -168,7 +164,7 @@ pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
             files.map_err(|list_error| _ = error.get_or_insert(list_error)).unwrap_or_default()
         {
             if let Err(read_error) = read_file(record.result_format, &file, &mut content) {
-                error.get_or_insert(ReadError::file(&file, read_error));
+                error.get_or_insert(file_error(&file, read_error));
             }
         }
         for test in merge_tests(Vec::new(), content.take_tests()) {

@@ -3,6 +3,7 @@
 mod dialects;
 mod go;
 mod memory;
+mod plugin_items;
 mod trees;
 
 use std::fs;

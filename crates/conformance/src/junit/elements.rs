@@ -48,6 +48,16 @@ impl<R: Read> XmlElementReader<R> {
         }
     }
 
+    /// Reads through the end of the innermost open element.
+    ///
+    /// # Errors
+    /// If the file is not well-formed XML.
+    pub fn skip_element(&mut self) -> Result<(), JunitError> {
+        let depth = self.depth;
+        while self.depth >= depth && self.next_event()?.is_some() {}
+        Ok(())
+    }
+
     /// The name of the last start tag, without its namespace prefix.
     pub fn name(&self) -> &str {
         self.xml.tag.name()

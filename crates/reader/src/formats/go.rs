@@ -26,11 +26,11 @@ const ENTRY_OVERHEAD_BYTES: usize = 256;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Event {
+pub(crate) struct Event {
     time: String,
-    action: String,
+    pub(crate) action: String,
     package: String,
-    test: String,
+    pub(crate) test: String,
     elapsed: Option<f64>,
     output: String,
     /// The package that is being built.

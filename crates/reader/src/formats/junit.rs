@@ -283,13 +283,9 @@ impl<R: Read> Reader<'_, R> {
 
     /// Reads an element with a failure that is not the case's first one, through its end tag.
     fn read_other_failure(&mut self, failures: &mut Vec<AttemptFailure>) -> Result<(), FileError> {
-        let (attribute, mut texts, mut depth) = (self.message(), FailedCaseText::default(), 1);
+        let (attribute, mut texts) = (self.message(), FailedCaseText::default());
         self.xml.capture_failure();
-        while depth > 0
-            && let Some(event) = self.xml.next_event()?
-        {
-            depth += if event == ElementEvent::End { -1 } else { 1 };
-        }
+        self.xml.skip_element()?;
         self.xml.take_text(&mut texts);
         if failures.len() < MAX_FURTHER_FAILURES {
             failures

@@ -174,8 +174,7 @@ fn add_journals(
     for (node, journal) in journals {
         let file = format!("results/{node}/systemd_logs");
         add_file(tarball, journal, &format!("plugins/{JOURNAL_PLUGIN}/{file}"))?;
-        let item =
-            SonobuoyItem::new("systemd_logs", "passed").with("file", &file).with("type", "file");
+        let item = SonobuoyItem::new("systemd_logs", "passed").with("file", &file);
         nodes.push(SonobuoyItem::with_children(node, vec![item]).with("type", "node"));
     }
     tarball.add_plugin_results(JOURNAL_PLUGIN, nodes)

@@ -230,7 +230,7 @@ fn final_status(run_link: &CurrentRunLink, run_results: &RunResults) -> Result<S
         plugins.extend(nodes.into_iter().map(|(node, item)| Plugin {
             plugin: plugin.clone(),
             node: node.to_owned(),
-            status: if item.leaves().iter().any(|leaf| leaf.is_missing_result()) {
+            status: if item.items.iter().any(SonobuoyItem::is_missing_result) {
                 FAILED
             } else {
                 COMPLETE

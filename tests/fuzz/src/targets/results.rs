@@ -4,7 +4,7 @@
 use multibeam_model::Timestamp;
 use multibeam_reader::TargetRunStatus;
 use multibeam_reader::checksums::{CHECKSUMS_FILE, Checksums};
-use multibeam_run_format::plugins::{PluginJson, ResultFormat};
+use multibeam_run_format::plugins::ResultFormat;
 
 pub(crate) fn check(data: &[u8]) -> bool {
     let mut is_accepted = multibeam_reader::sonobuoy_results(data).is_ok_and(|tree| {
@@ -30,7 +30,8 @@ pub(crate) fn check(data: &[u8]) -> bool {
         is_accepted |= !checksums.files.is_empty();
         let _ = checksums.check(|_| true);
     }
-    let plugin = PluginJson { result_format: ResultFormat::Manual, ..PluginJson::default() };
-    let _ = multibeam_reader::plugins::file_tests(&plugin, &directory.path().join("tests.json"));
+    for format in [ResultFormat::Junit, ResultFormat::Gojson, ResultFormat::Manual] {
+        let _ = multibeam_reader::plugins::file_item(format, &directory.path().join("tests.json"));
+    }
     is_accepted
 }

@@ -1,0 +1,89 @@
+//! The items of a plugin's files, as Sonobuoy v0.57.6 writes them.
+
+use multibeam_run_format::export::sonobuoy::SonobuoyItem;
+use multibeam_run_format::plugins::ResultFormat::{self, Gojson, Junit};
+
+use crate::plugins::file_item;
+
+/// Each leaf as `PATH STATUS DETAILS`, and the status of the file.
+fn leaves(format: ResultFormat, content: &str) -> (Vec<String>, String) {
+    fn lines(item: &SonobuoyItem, path: &str) -> Vec<String> {
+        if item.items.is_empty() {
+            let details = serde_json::to_string(&item.details).unwrap();
+            return vec![format!("{path} {} {details}", item.status)];
+        }
+        item.items
+            .iter()
+            .flat_map(|child| lines(child, &format!("{path}|{}", child.name)))
+            .collect()
+    }
+    let item = file_item(format, &super::tree(&[("f", content)]).path().join("f"));
+    (lines(&item, &item.name), item.status)
+}
+
+#[test]
+fn junit_cases_keep_their_suites_order_names_and_texts() {
+    let (lines, status) = leaves(
+        Junit,
+        "<testsuites><testsuite name='E2E Suite'><properties><property name='a'/></properties>
+           <testcase name='[It] z'><system-out> out\n</system-out><system-err/></testcase>
+           <testcase name='[It] unselected'><skipped message='skipped'/></testcase>
+         </testsuite><testsuite>
+           <testcase classname='c' name='twice'><error message='m'>text\n</error><system-err>e</system-err></testcase>
+           <testcase classname='c' name='twice'/>
+           <testcase name='silent'><failure/></testcase>
+         </testsuite><testsuite name='no tests'/></testsuites>",
+    );
+    let expected = [
+        r#"f|E2E Suite|[It] z passed {"system-out":" out\n"}"#,
+        "f|E2E Suite|[It] unselected skipped {}",
+        r#"f|testsuite-002|twice failed {"error":"m text","system-err":"e"}"#,
+        "f|testsuite-002|twice passed {}",
+        "f|testsuite-002|silent failed {}",
+        "f|no tests passed {}",
+    ];
+    assert_eq!((lines, &*status), (expected.map(String::from).into(), "failed"));
+}
+
+#[test]
+fn each_end_of_a_go_test_is_an_item() {
+    let events =
+        [("run", "TestB"), ("fail", "TestB/x"), ("fail", "TestB"), ("skip", "TestA"), ("fail", "")];
+    let events = events
+        .map(|(action, test)| format!(r#"{{"Action":"{action}","Package":"p","Test":"{test}"}}"#));
+    let expected = ["f|TestB/x failed {}", "f|TestB failed {}", "f|TestA skipped {}"];
+    assert_eq!(leaves(Gojson, &events.join("\n")).0, expected);
+}
+
+#[test]
+fn a_failure_that_sonobuoy_overlooks_fails_the_file() {
+    let suite = |content| format!("<testsuite><testcase name='good'/>{content}</testsuite>");
+    for (format, content, name) in [
+        (
+            Junit,
+            suite("<testsuite><testcase name='nested'><failure/></testcase></testsuite>"),
+            "nested",
+        ),
+        (Junit, suite("<testcase name='both'><failure/><skipped/></testcase>"), "both"),
+        (Junit, suite("<testcase name='attribute' status='failed'/>"), "attribute"),
+        (
+            Junit,
+            "<testsuites><testcase name='loose'><error/></testcase></testsuites>".to_owned(),
+            "loose",
+        ),
+        (Junit, "<testsuite>".to_owned(), "not well-formed"),
+        (Gojson, r#"{"Action":"fail","Package":"does/not/compile"}"#.to_owned(), "TestMain"),
+    ] {
+        let (lines, status) = leaves(format, &content);
+        assert_eq!(status, "failed", "{content}");
+        assert!(lines.last().unwrap().starts_with(&format!("f|{name}")), "{lines:?}");
+    }
+}
+
+#[test]
+fn a_text_that_is_cut_says_so() {
+    let long = "x".repeat(1 << 20);
+    let case = format!("<testsuite><testcase><failure>{long}</failure></testcase></testsuite>");
+    let (lines, _) = leaves(Junit, &case);
+    assert!(lines[0].ends_with("x […]\"}") && lines[0].len() < long.len());
+}
