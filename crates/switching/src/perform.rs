@@ -8,6 +8,7 @@ mod health;
 mod host;
 mod images;
 mod logs;
+mod plugin_logs;
 mod prepare;
 mod results;
 mod runs;
@@ -16,7 +17,7 @@ mod status;
 use std::io::Write;
 
 use child_process::{print_escaped, print_verbatim};
-use current_run::CurrentRunLink;
+use current_run::{CurrentRunLink, open_cluster};
 use multibeam_run_format::export::sonobuoy::SONOBUOY_VERSION;
 use multibeam_runner::run_file::clusters::{
     require_lasting_default_kubeconfig, require_lasting_kubeconfig,
@@ -73,7 +74,7 @@ pub(crate) async fn perform(
             status::show(&current_run().await?, json, show_all, out).await
         }
         Action::Logs { follow, plugin } => {
-            logs::show(&current_run().await?, follow, plugin.as_deref(), out, notices).await
+            logs::show(&current_run().await?, follow, plugin.as_deref(), out).await
         }
         Action::Retrieve { directory, filename, extract } => {
             let current = current_run().await?;
@@ -104,7 +105,7 @@ async fn version_text(scope: &CurrentRunScope, short: bool, version: &str) -> St
         Tool::Sonobuoy => {}
     }
     let cluster = match scope.kubeconfig {
-        Some(_) => images::cluster_version(scope).await.ok(),
+        Some(_) => async { open_cluster(scope).await?.git_version().await }.await.ok(),
         None => None,
     };
     let cluster = cluster.map_or_else(

@@ -17,18 +17,10 @@ async fn run_tool(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
     let args: Result<Vec<String>, _> = args.args.into_iter().map(|arg| arg.into_string()).collect();
     let args = args.map_err(|arg| CliError::input(format!("expected UTF-8, got {arg:?}")))?;
     let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
-    let mut out = Stdout;
-    let notices = stderr_notices();
-    tokio::select! {
-        result = run_command_line(tool, &args, env!("MULTIBEAM_VERSION"), &mut out, &notices) => {
-            let Err(Failure { error, lacks_results }) = result else { return Ok(Exit::SUCCESS) };
-            let _printed = error.map(|error| CliError::from(error).print_now());
-            Ok(if lacks_results { Exit::INCOMPLETE } else { Exit::FAILED })
-        }
-        _ = signals.recv() => {
-            let cleanup_command = if tool == Tool::Sonobuoy { "sonobuoy delete" } else { "hydrophone --cleanup" };
-            Err(CliError::environment("interrupted")
-                .hint(format!("a run that has started continues; `{cleanup_command}` ends it")))
-        }
-    }
+    let (version, notices) = (env!("MULTIBEAM_VERSION"), stderr_notices());
+    let result =
+        run_command_line(tool, &args, version, &mut Stdout, &notices, signals.recv()).await;
+    let Err(Failure { error, lacks_results }) = result else { return Ok(Exit::SUCCESS) };
+    let _printed = error.map(|error| CliError::from(error).print_now());
+    Ok(if lacks_results { Exit::INCOMPLETE } else { Exit::FAILED })
 }

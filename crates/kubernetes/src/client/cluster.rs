@@ -198,6 +198,14 @@ impl Cluster {
         Ok(self.version_info(RetryBudget::Full).await?.version())
     }
 
+    /// Asks once for the version of the cluster, as its server writes it.
+    ///
+    /// # Errors
+    /// As for [`Self::identify`].
+    pub async fn git_version(&self) -> Result<String, ClusterError> {
+        Ok(self.version_info(RetryBudget::None).await?.git_version)
+    }
+
     pub(crate) async fn version_info(
         &self,
         retry_budget: RetryBudget,

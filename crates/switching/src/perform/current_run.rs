@@ -57,7 +57,7 @@ pub(super) struct CurrentRunLink {
     pub(super) results_dir: PathBuf,
     pub(super) tool: Tool,
     pub(super) namespace: String,
-    notices: Notices,
+    pub(super) notices: Notices,
 }
 
 /// The run that a [`CurrentRunLink`] points to.
@@ -71,11 +71,15 @@ pub(super) fn cluster_access(scope: &CurrentRunScope) -> ClusterAccess {
     ClusterAccess { cluster: String::new(), kubeconfig, context: scope.context.clone() }
 }
 
+pub(super) async fn open_cluster(scope: &CurrentRunScope) -> Result<Cluster, ClusterError> {
+    let timeouts = Timeouts { request: IDENTITY_TIMEOUT, ..Timeouts::default() };
+    Cluster::open(&cluster_access(scope), timeouts).await
+}
+
 pub(super) async fn connect(
     scope: &CurrentRunScope,
 ) -> Result<(Cluster, Identity, ClusterVersion), ClusterError> {
-    let timeouts = Timeouts { request: IDENTITY_TIMEOUT, ..Timeouts::default() };
-    let cluster = Cluster::open(&cluster_access(scope), timeouts).await?;
+    let cluster = open_cluster(scope).await?;
     let (identity, version) = cluster.identify_with_version().await?;
     Ok((cluster, identity, version))
 }

@@ -10,10 +10,10 @@ use multibeam_runner::dry_runs_dir;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
 use multibeam_text::join_with_and;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::child_process::{echo_and_run, print_escaped};
-use super::current_run::{CurrentRun, CurrentRunLink, cluster_error, connect};
+use super::current_run::{CurrentRunLink, cluster_error, connect};
 use crate::native::NativeCommand;
 use crate::request::{CurrentRunScope, Tool, WaitOptions};
 
@@ -31,29 +31,35 @@ pub(super) async fn delete(
 ) -> Result<bool, Error> {
     let run_link = CurrentRunLink::at_address(scope, notices)?;
     let run = run_link.linked_run();
+    let (started, limit) = (Instant::now(), wait.as_ref().map_or(Duration::MAX, |wait| wait.limit));
+    // Cancel first, because the run is a process of this machine, which must also end if its cluster is gone.
+    if let Some(run) = run.as_ref().filter(|run| run.is_in_progress())
+        && !echo_and_run(&run.native_command("cancel"), notices).await?
+        && run.is_in_progress()
+    {
+        return Ok(false);
+    }
+    let (cluster, ..) = connect(scope).await.map_err(|error| cluster_error(&error))?;
     if let Some(run) = &run {
-        if run.is_in_progress() {
-            if !cancel_and_wait(run, notices).await? {
-                return Ok(false);
-            }
-        } else if !all && run.results().is_err() {
+        timeout(limit, run.wait_until_finished()).await.map_err(|_| {
+            Error::environment("timed out waiting, and the cancelled run is still cleaning up")
+        })?;
+        if !all && run.results().is_err() {
             notices.note(
                 "the run did not reach its end (hint: `multibeam clean` removes what its specs have left)",
             );
         }
+        let deleted = delete_namespaces(&cluster, &run.directory.name()).await;
+        deleted.map_err(|error| cluster_error(&error))?;
         run_link.forget()?;
         let path = run.directory.path().display();
         notices.info(format_args!("the results of the run stay in {path}"));
     }
-    let (cluster, ..) = connect(scope).await.map_err(|error| cluster_error(&error))?;
-    if let Some(run) = &run {
-        let deleted = delete_namespaces(&cluster, &run.directory.name()).await;
-        deleted.map_err(|error| cluster_error(&error))?;
-    }
     // Clean before waiting: leftovers such as an APIService without a backend can block the deletion of namespaces.
     let mut is_clean = !all || run_multibeam_clean(scope, false, notices).await?;
-    if let Some(wait) = &wait {
-        wait_for_deletion(&cluster, &run_link, wait.limit, notices).await?;
+    if wait.is_some() {
+        wait_for_deletion(&cluster, &run_link, limit.saturating_sub(started.elapsed()), notices)
+            .await?;
         // If the first clean-up was incomplete, try again: deleting the namespaces may have removed what remained.
         is_clean = is_clean || run_multibeam_clean(scope, false, notices).await?;
     }
@@ -89,14 +95,6 @@ pub(super) async fn preview(
         notices.info(format_args!("the run in {path} would be ended and forgotten"));
     }
     Ok(!all || run_multibeam_clean(scope, true, notices).await?)
-}
-
-/// Cancels a run, and returns whether it has ended.
-async fn cancel_and_wait(run: &CurrentRun, notices: &Notices) -> Result<bool, Error> {
-    if echo_and_run(&run.native_command("cancel"), notices).await? {
-        run.wait_until_finished().await;
-    }
-    Ok(!run.is_in_progress())
 }
 
 /// Deletes a run's remaining namespaces. A run deletes them itself unless it is killed.

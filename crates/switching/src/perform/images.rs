@@ -7,7 +7,6 @@ use std::io::{self, Write};
 use std::process::Stdio;
 
 use multibeam_images::{OFFICIAL_REGISTRY, conformance_image_name, default_repo_list};
-use multibeam_kubernetes::{Cluster, Timeouts};
 use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
 use multibeam_support::cache;
 use multibeam_support::error::Error;
@@ -17,22 +16,15 @@ use multibeam_text::release::upstream_release;
 
 use super::child_process;
 use super::child_process::{echo_and_run, echo_command, print_escaped};
-use super::current_run::{cluster_access, cluster_error};
+use super::current_run::{cluster_error, connect};
 use crate::native::NativeCommand;
 use crate::request::{CurrentRunScope, ImagesTask};
-
-/// The version of a cluster.
-pub(super) async fn cluster_version(scope: &CurrentRunScope) -> Result<String, Error> {
-    let identify = async {
-        Cluster::open(&cluster_access(scope), Timeouts::default()).await?.identify().await
-    };
-    identify.await.map(|identity| identity.git_version).map_err(|error| cluster_error(&error))
-}
 
 /// The release of a cluster, such as `v1.36.2`.
 pub(super) async fn cluster_release(scope: &CurrentRunScope) -> Result<String, Error> {
     let hint = "--kubernetes-version names the release without a cluster";
-    let version = cluster_version(scope).await.map_err(|error| error.hint(hint))?;
+    let connected = connect(scope).await.map_err(|error| cluster_error(&error).hint(hint))?;
+    let version = connected.1.git_version;
     upstream_release(&version)
         .ok_or_else(|| Error::input(format!("cannot tell the release of {version}")).hint(hint))
 }

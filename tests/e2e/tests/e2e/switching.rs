@@ -173,8 +173,9 @@ fn slow_a_script_follows_a_run_of_its_own_plugin() {
     let scratch = scratch_with_tools(&east);
     east.server.run_pods();
     let gate = scratch.path().join("go").display().to_string();
-    let command =
-        format!("until [ -e {gate} ]; do sleep 0.1; done; echo data > $SONOBUOY_RESULTS_DIR/out");
+    let command = format!(
+        "until [ -e {gate} ]; do sleep 0.1; done; echo data | tee $SONOBUOY_RESULTS_DIR/out"
+    );
     let plugin = json!({"sonobuoy-config": {"plugin-name": "mine", "driver": "Job", "result-format": "raw"},
         "spec": {"name": "plugin", "image": "i", "command": ["sh", "-c", command]}});
     scratch.write("mine.yaml", &plugin.to_string());
@@ -193,7 +194,7 @@ fn slow_a_script_follows_a_run_of_its_own_plugin() {
     let stdout = sh(&scratch, &east, script).expect(0).stdout;
     for expected in [
         "v0.57.6\n",
-        "pod=\"sonobuoy-mine-job-global\" container=\"plugin\"\n",
+        "pod=\"sonobuoy-mine-job-global\" container=\"plugin\"\ndata\n",
         "registry.k8s.io/pause:3.10\n",
     ] {
         assert!(stdout.contains(expected), "{expected}: {stdout}");

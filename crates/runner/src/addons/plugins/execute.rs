@@ -1,6 +1,7 @@
 //! Runs one Sonobuoy plugin on one cluster: starts its pods, fetches their results and logs, and decides its verdict.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 use std::{fs, io};
@@ -16,10 +17,11 @@ use multibeam_run_format::layout::is_single_path_component;
 use multibeam_run_format::plugins::{
     JOB_NODE_NAME, LOGS, PARTIAL_RESULTS_DIR, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson, PodJson,
 };
+use multibeam_support::files::write_file;
 use multibeam_support::notice::Notices;
 use multibeam_text::{count, format_error_chain};
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::plan::{PlannedPlugin, PluginPlan};
 use super::unpack::unpack_plugin_results;
@@ -27,6 +29,11 @@ use super::unpack::unpack_plugin_results;
 /// The interval for polling a pod is this base plus an increment for each pod of the plugin.
 const BASE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const POLL_INTERVAL_PER_POD: Duration = Duration::from_millis(50);
+
+/// The logs of a running pod are saved again after this time, plus [`LOG_PAUSE_FACTOR`] times as long as the last
+/// transfer took. So long logs, many pods, and slow connections put no constant load on the API server.
+const MIN_LOG_INTERVAL: Duration = Duration::from_secs(2);
+const LOG_PAUSE_FACTOR: u32 = 20;
 
 /// How many pods send their files at once.
 const MAX_CONCURRENT_TRANSFERS: usize = 8;
@@ -170,11 +177,11 @@ impl PluginRun<'_> {
         loop {
             remaining_attempts.next();
             let remaining = time_limit.saturating_sub(reporter.started.elapsed());
-            let timed_result = timeout(
-                remaining,
-                pod.run(poll_interval, |status| reporter.report(self.redact_status(status))),
-            )
-            .await;
+            let run = pod.run(poll_interval, |status| reporter.report(self.redact_status(status)));
+            let timed_result = tokio::select! {
+                result = timeout(remaining, run) => result,
+                never = self.keep_saving_logs(&pod, node, poll_interval, transfers) => match never {},
+            };
             let mut result = timed_result
                 .unwrap_or_else(|_| Err(PluginPodError::Failed(reporter.timeout_message())));
             let permit = transfers.acquire().await;
@@ -244,6 +251,23 @@ impl PluginRun<'_> {
         Ok(())
     }
 
+    /// Saves the logs of a running pod again and again, so that they can be read meanwhile, and outlast its loss.
+    async fn keep_saving_logs(
+        &self,
+        pod: &PluginPod<'_>,
+        node: &str,
+        poll_interval: Duration,
+        transfers: &Semaphore,
+    ) -> Infallible {
+        let mut last_transfer = Duration::ZERO;
+        loop {
+            sleep(poll_interval.max(MIN_LOG_INTERVAL) + last_transfer * LOG_PAUSE_FACTOR).await;
+            let (started, _permit) = (Instant::now(), transfers.acquire().await);
+            self.save_logs(pod, node).await;
+            last_transfer = started.elapsed();
+        }
+    }
+
     /// Saves the logs of a pod. A failure is ignored, because logs do not change the verdict.
     async fn save_logs(&self, pod: &PluginPod<'_>, node: &str) {
         let directory = self.node_dir(LOGS, node);
@@ -251,7 +275,7 @@ impl PluginRun<'_> {
             pod.logs().await.into_iter().filter(|(name, _)| is_single_path_component(name))
         {
             let _ = fs::create_dir_all(&directory);
-            let _ = fs::write(directory.join(container + ".txt"), self.redact(log));
+            let _ = write_file(&directory.join(container + ".txt"), self.redact(log).as_bytes());
         }
     }
 

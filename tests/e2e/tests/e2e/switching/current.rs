@@ -4,7 +4,9 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
-use multibeam_e2e::{ProgramOutput, Scratch, program_path};
+use multibeam_apiserver::Reply;
+use multibeam_e2e::{Program, ProgramOutput, Scratch, program_path};
+use nix::sys::signal::Signal;
 use serde_json::json;
 
 use super::{scratch_with_tools, sh};
@@ -63,6 +65,55 @@ fn slow_a_run_is_shown_if_its_cluster_is_down_but_not_if_access_is_denied() {
         let stderr = sh(&scratch, &east, command).expect(1).stderr;
         assert!(!stderr.contains("there is no run"), "{command}: {stderr}");
     }
+    // A `delete` that has failed has deleted nothing.
+    let _ = sh(&scratch, &east, "sonobuoy retrieve").expect(0);
+}
+
+#[test]
+fn slow_delete_cancels_a_run_and_does_not_wait_for_a_cluster_that_is_gone() {
+    let lab = Lab::new();
+    let mut east = lab.cluster("east");
+    let scratch = scratch_with_tools(&east);
+    let _ = sh(&scratch, &east, "SHAPED_GATE=$PWD/gate sonobuoy run -p e2e -m quick").expect(0);
+    east.die();
+    let stderr = sh(&scratch, &east, "sonobuoy delete --wait").expect(1).stderr;
+    assert!(stderr.contains("cancelling") && !stderr.contains("results of the run"), "{stderr}");
+    let script =
+        "touch gate.parallel gate.serial; sonobuoy wait || cat state/multibeam/current/*/run.json";
+    let stdout = sh(&scratch, &east, script).expect(0).stdout;
+    assert!(stdout.contains("cancelledBy"), "{stdout}");
+}
+
+#[test]
+fn only_commands_that_wait_for_a_run_say_after_an_interrupt_that_it_continues() {
+    let scratch = Scratch::new();
+    for (command, has_hint) in [("wait", true), ("version", false), ("delete", false)] {
+        let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+        let server = format!("http://{}", silent.local_addr().unwrap());
+        let kubeconfig = json!({"current-context": "c", "users": [{"name": "u", "user": {}}],
+            "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
+            "clusters": [{"name": "c", "cluster": {"server": server}}]});
+        scratch.write("kubeconfig", &kubeconfig.to_string());
+        let words = ["sonobuoy", command, "--kubeconfig", "kubeconfig"];
+        let program = Program::start(scratch.multibeam_at(&program_path(), words));
+        let _connection = silent.accept().unwrap();
+        program.signal(Signal::SIGINT);
+        let stderr = program.wait().expect(1).stderr;
+        assert!(stderr.contains("interrupted"), "{command}: {stderr}");
+        assert_eq!(stderr.contains("continues"), has_hint, "{command}: {stderr}");
+    }
+}
+
+#[test]
+fn version_asks_the_cluster_only_once() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    let scratch = scratch_with_tools(&east);
+    let version = || sh(&scratch, &east, "sonobuoy version --kubeconfig $KUBECONFIG").expect(0);
+    assert!(version().stdout.contains("API Version:  v1."));
+    east.server.on(|_, _| Some(Reply::failure(503, "ServiceUnavailable", "down")));
+    assert!(version().stdout.contains("API Version check skipped"));
+    assert_eq!(east.server.log().iter().filter(|request| request.path == "/version").count(), 2);
 }
 
 #[test]

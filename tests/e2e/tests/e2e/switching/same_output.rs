@@ -168,17 +168,58 @@ fn slow_the_tests_of_a_plugin_keep_their_names_and_texts() {
     let script = r#"cd $SONOBUOY_RESULTS_DIR; echo \"<testsuite name='s'><testcase name='a'/><testcase name='b'><failure message='m'>text</failure></testcase></testsuite>\" > r.xml"#;
     let generate = format!(
         r#"sonobuoy gen plugin -n mine -i i -f junit -c sh -a -c -a "{}" > mine.yaml
-        sonobuoy gen plugin -n broken -i i -c false > broken.yaml"#,
+        sonobuoy gen plugin -n broken -i i -c false > broken.yaml
+        sonobuoy gen plugin -n empty -i i -f junit -c sh -a -c -a 'touch $SONOBUOY_RESULTS_DIR/out' > empty.yaml"#,
         script.replace('$', r"\$")
     );
     check(&[
         (&generate, 0, &[]),
-        ("sonobuoy run --wait -p mine.yaml -p broken.yaml >&2", 0, &[]),
+        ("sonobuoy run --wait -p mine.yaml -p broken.yaml -p empty.yaml >&2", 0, &[]),
+        (
+            "sonobuoy results $(sonobuoy retrieve) -p empty",
+            0,
+            &["Status: failed", "plugins/empty/results/global: expected a file .*"],
+        ),
         ("sonobuoy results $(sonobuoy retrieve) -p mine", 0, &["Total: 2", "Failed tests:", "b"]),
         (
             "sonobuoy results $(sonobuoy retrieve) -m detailed -s",
             0,
-            &[r#"\{"name":"b","status":"failed",.*"failure":"m text"\}\}"#, r#"\{"error":".*"\}"#],
+            &[
+                r#"\{"name":"b","status":"failed","meta":\{"path":"mine\|r.xml\|s"\},"details":\{"failure":"m text"\}\}"#,
+                r#"\{"error":".*"\}"#,
+            ],
+        ),
+    ]);
+}
+
+#[test]
+fn slow_a_plugin_is_seen_while_it_runs() {
+    let start = r#"
+        gate() { echo "until [ -e $PWD/$1 ]; do sleep 0.1; done"; }
+        script="echo one; $(gate two); echo two; $(gate end); yes $(printf %099d 0) | head -50000; echo last; touch \$SONOBUOY_RESULTS_DIR/out"
+        sonobuoy gen plugin -n slow -i i -c sh -a -c -a "$script" > slow.yaml
+        sonobuoy gen plugin -n broken -i i -c false > broken.yaml
+        sonobuoy run -m quick -p e2e -p slow.yaml -p broken.yaml"#;
+    let follow = "
+        sonobuoy logs -f > log & follower=$!
+        until grep -qsx one log; do sleep 0.2; done; touch two
+        until grep -qx two log; do sleep 0.2; done; touch end
+        wait $follower
+        grep -E '^(namespace=|one$|two$|last$|SUCCESS)' log | sed 's/.*container=//; s/!.*//' | xargs";
+    let header = r#"namespace="sonobuoy" pod="sonobuoy-slow-job-global" container="plugin""#;
+    check(&[
+        (start, 0, &[]),
+        ("until sonobuoy logs -p slow | grep -qx one; do sleep 0.2; done", 0, &[]),
+        ("sonobuoy logs -p slow", 0, &[header, "one"]),
+        (
+            "until sonobuoy status | grep -qE 'broken +(failed|complete)'; do sleep 0.2; done; sonobuoy status",
+            0,
+            &[" +broken +failed +1 +", " +slow +running +1 +", "Sonobuoy is still running.*"],
+        ),
+        (
+            follow,
+            0,
+            &["e2e plugin one two (last e2e SUCCESS|e2e SUCCESS plugin last) kube-sonobuoy"],
         ),
     ]);
 }
