@@ -47,7 +47,7 @@ pub struct PluginResults {
     pub tests: Vec<Test>,
     /// The status according to the result files that were read. It does not account for pods that delivered no results.
     pub end: TargetRunStatus,
-    /// The error from the first file that could not be read. It names the file within the target's directory.
+    /// The error from the first file that could not be read. A damaged one is named within the target's directory.
     pub error: Option<ReadError>,
 }
 

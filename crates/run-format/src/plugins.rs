@@ -8,6 +8,8 @@
 //! TARGET/plugins/NAME/logs/NODE/CONTAINER.txt
 //! ```
 
+use std::path::Path;
+
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use serde::{Deserialize, Serialize};
@@ -31,6 +33,11 @@ pub const PARTIAL_RESULTS_DIR: &str = "partial";
 
 /// The directory with the logs of each pod.
 pub const LOGS: &str = "logs";
+
+/// Whether a file in [`LOGS`] is a log, and not one that is being written.
+pub fn is_log_file(path: &Path) -> bool {
+    path.extension() == Some("txt".as_ref())
+}
 
 /// The placeholder node name for a Job plugin.
 pub const JOB_NODE_NAME: &str = "global";

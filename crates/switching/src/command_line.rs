@@ -45,7 +45,10 @@ pub async fn run_command_line(
         request = translate(tool, args, &host, notices) => request?,
         _ = &mut interrupt => return Err(interrupted.into()),
     };
-    let interrupted = if matches!(request.action, Action::Run { .. } | Action::Wait(_)) {
+    let interrupted = if matches!(
+        request.action,
+        Action::Run { .. } | Action::Wait(_) | Action::Logs { follow: true, .. }
+    ) {
         let end = if tool == Tool::Sonobuoy { "sonobuoy delete" } else { "hydrophone --cleanup" };
         interrupted.hint(format!("a run that has started continues; `{end}` ends it"))
     } else {

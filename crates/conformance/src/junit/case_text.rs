@@ -73,7 +73,8 @@ impl TextCapture {
 
     /// Stops capturing, and stores any captured text in `destination`.
     pub(super) fn end<'a>(&mut self, destination: impl FnOnce() -> &'a mut FailedCaseText) {
-        let Some(mut excerpt) = self.current.take().filter(|excerpt| !excerpt.text.is_empty())
+        let Some(mut excerpt) =
+            self.current.take().filter(|excerpt| *excerpt != Excerpt::default())
         else {
             return;
         };

@@ -6,22 +6,24 @@ use std::io::{BufRead, Read};
 use std::path::Path;
 
 use multibeam_conformance::junit::{ElementEvent, FailedCaseText, XmlElementReader};
-use multibeam_conformance::limits::MAX_MESSAGE_BYTES;
 use multibeam_files::read_at_most;
 use multibeam_run_format::export::sonobuoy::SonobuoyItem;
 use multibeam_run_format::plugins::ResultFormat;
-use multibeam_text::{format_error_chain, truncate_to_bytes};
+use multibeam_text::format_error_chain;
 
 use super::{open_as_utf8, read_file};
 use crate::cases::{FileResults, merge_tests};
+use crate::end::TargetRunStatus;
 use crate::error::FileError;
 use crate::files::file_name_lossy;
 use crate::formats::go::Event;
 use crate::limits::{MAX_MANUAL_FILE_BYTES, MAX_TOTAL_CASE_BYTES};
+use crate::outcome::Outcome;
 use crate::sonobuoy::sonobuoy_results;
 use crate::test::Test;
 
-/// The item of one result file. It has failed if the file cannot be read, or has a failure that Sonobuoy overlooks.
+/// The item of one result file. It has failed if the file is unreadable or incomplete, or has a failure that Sonobuoy
+/// overlooks.
 pub fn file_item(format: ResultFormat, path: &Path) -> SonobuoyItem {
     let name = file_name_lossy(path);
     read_item(format, path, &name).unwrap_or_else(|error| {
@@ -54,6 +56,14 @@ fn read_item(format: ResultFormat, path: &Path, name: &str) -> Result<SonobuoyIt
     };
     if !items.iter().any(SonobuoyItem::has_failed) {
         items.extend(tests.iter().filter(|test| test.has_failed()).map(test_item));
+        let outcomes = tests.iter().map(|test| (&test.outcome, true));
+        // A file without tests is fine if another has some. The plugin's verdict says whether that is so.
+        let outcomes = outcomes.chain([(&Outcome::Passed, true)]);
+        if let TargetRunStatus::Incomplete(reason) =
+            TargetRunStatus::from_outcomes(content.reported_status, outcomes)
+        {
+            items.push(SonobuoyItem::missing_result(&reason.to_string(), "failed"));
+        }
     }
     Ok(parent(name, items))
 }
@@ -124,8 +134,7 @@ fn junit_suites(input: impl Read) -> Result<Vec<SonobuoyItem>, FileError> {
 fn junit_case(xml: &mut XmlElementReader<impl Read>) -> Result<SonobuoyItem, FileError> {
     let mut case = SonobuoyItem::new(xml.attribute("name"), "passed");
     while xml.next_event()? == Some(ElementEvent::Start) {
-        let element = xml.name().to_owned();
-        let message = truncate_to_bytes(xml.attribute("message"), MAX_MESSAGE_BYTES).to_owned();
+        let (element, message) = (xml.name().to_owned(), xml.attribute("message").to_owned());
         match element.as_str() {
             "failure" | "error" => xml.capture_failure(),
             "system-out" | "system-err" => xml.capture_output(),

@@ -72,6 +72,8 @@ fn a_failure_that_sonobuoy_overlooks_fails_the_file() {
             "loose",
         ),
         (Junit, "<testsuite>".to_owned(), "not well-formed"),
+        (Junit, suite("<error message='of the suite'/>"), ""),
+        (Gojson, r#"{"Action":"run","Package":"p","Test":"TestCutOff"}"#.to_owned(), ""),
         (Gojson, r#"{"Action":"fail","Package":"does/not/compile"}"#.to_owned(), "TestMain"),
     ] {
         let (lines, status) = leaves(format, &content);
@@ -83,7 +85,8 @@ fn a_failure_that_sonobuoy_overlooks_fails_the_file() {
 #[test]
 fn a_text_that_is_cut_says_so() {
     let long = "x".repeat(1 << 20);
-    let case = format!("<testsuite><testcase><failure>{long}</failure></testcase></testsuite>");
-    let (lines, _) = leaves(Junit, &case);
+    let case = format!("<testcase name='a'><system-out>{long}</system-out></testcase>");
+    let (lines, _) = leaves(Junit, &format!("<testsuite>{}</testsuite>", case.repeat(34)));
     assert!(lines[0].ends_with("x […]\"}") && lines[0].len() < long.len());
+    assert_eq!(lines[33], r#"f|testsuite-001|a passed {"system-out":" […]"}"#);
 }

@@ -13,7 +13,7 @@ use multibeam_run_format::export::sonobuoy::{
     CLUSTER_HEALTH_PATH, E2E_PLUGIN, E2E_POD, Files, SonobuoyItem, Tarball,
 };
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, REPORT_JSON};
-use multibeam_run_format::plugins::{LOGS, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson};
+use multibeam_run_format::plugins::{LOGS, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson, is_log_file};
 use multibeam_run_format::{ArchiveInput, ExportError, TargetJson};
 use multibeam_support::error::Error;
 use multibeam_support::files::{private_temp_dir, write_creating_dirs, write_error};
@@ -145,7 +145,7 @@ fn add_plugin(
     )?;
     for pod in &plugin.pods {
         let logs = format!("{pod_logs}/{}/logs/", plugin.sonobuoy_pod_name(&pod.node));
-        add_tree(tarball, &directory.join(LOGS).join(&pod.node), &logs, &|_| true)?;
+        add_tree(tarball, &directory.join(LOGS).join(&pod.node), &logs, &is_log_file)?;
         if let Some(error) = &pod.error {
             // `sonobuoy results` copies this file among its lines of JSON.
             let line = format!("{}\n", json!({"error": error}));

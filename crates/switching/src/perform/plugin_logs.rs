@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::Write;
+use std::mem::replace;
 use std::path::PathBuf;
+use std::time::SystemTime;
 
-use multibeam_run_format::plugins::LOGS;
+use multibeam_run_format::plugins::{LOGS, is_log_file};
 use multibeam_support::error::{Error, ErrorKind};
 use multibeam_support::files::{read_error, read_limited};
 use multibeam_text::sanitize_lines;
@@ -60,11 +62,17 @@ impl<'a> PodLogPrinter<'a> {
             for node in plugin.pods.iter().map(|pod| &pod.node) {
                 let files = fs::read_dir(directory.join(LOGS).join(node)).into_iter().flatten();
                 let files = BTreeSet::from_iter(files.flatten().map(|entry| entry.path()));
-                for file in files.iter().filter(|file| file.extension() == Some("txt".as_ref())) {
+                for file in files.iter().filter(|file| is_log_file(file)) {
+                    let printed = self.printed.entry(file.clone()).or_default();
+                    let version =
+                        file.metadata().and_then(|file| Ok((file.len(), file.modified()?))).ok();
+                    if version.is_some() && replace(&mut printed.version, version) == version {
+                        continue;
+                    }
                     let log = read_limited(file, MAX_LOG_BYTES)
                         .map_err(|error| read_error(ErrorKind::Environment, file, error))?;
                     let log = String::from_utf8_lossy(&log);
-                    let new = self.printed.entry(file.clone()).or_default().advance(&log);
+                    let new = printed.advance(&log);
                     if !new.is_empty() {
                         let container = file.file_stem().unwrap_or_default().to_string_lossy();
                         self.announce(&plugin.sonobuoy_pod_name(node), &container, out)?;
@@ -83,6 +91,8 @@ impl<'a> PodLogPrinter<'a> {
 struct PrintedEnd {
     offset: usize,
     text: String,
+    /// The size and time of the file.
+    version: Option<(u64, SystemTime)>,
 }
 
 impl PrintedEnd {
@@ -92,7 +102,7 @@ impl PrintedEnd {
         let found = log[..log.floor_char_boundary(self.offset)].rfind(&self.text);
         let new = &log[found.map_or(0, |start| start + self.text.len())..];
         let end = &log[log.ceil_char_boundary(log.len().saturating_sub(REMEMBERED_BYTES))..];
-        *self = Self { offset: log.len(), text: end.to_owned() };
+        (self.offset, self.text) = (log.len(), end.to_owned());
         new
     }
 }

@@ -30,10 +30,10 @@ use super::unpack::unpack_plugin_results;
 const BASE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const POLL_INTERVAL_PER_POD: Duration = Duration::from_millis(50);
 
-/// The logs of a running pod are saved again after this time, plus [`LOG_PAUSE_FACTOR`] times as long as the last
-/// transfer took. So long logs, many pods, and slow connections put no constant load on the API server.
-const MIN_LOG_INTERVAL: Duration = Duration::from_secs(2);
+/// The logs of a running pod are saved again after this many times as long as their last transfer took, within
+/// [`LOG_PAUSE_RANGE`]. So long logs and slow connections put no constant load on the API server.
 const LOG_PAUSE_FACTOR: u32 = 20;
+const LOG_PAUSE_RANGE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
 
 /// How many pods send their files at once.
 const MAX_CONCURRENT_TRANSFERS: usize = 8;
@@ -185,8 +185,10 @@ impl PluginRun<'_> {
             let mut result = timed_result
                 .unwrap_or_else(|_| Err(PluginPodError::Failed(reporter.timeout_message())));
             let permit = transfers.acquire().await;
+            if matches!(result, Ok(()) | Err(PluginPodError::Failed(_))) {
+                self.save_logs(pod.logs().await, node);
+            }
             if result.is_ok() {
-                self.save_logs(&pod, node).await;
                 result = self
                     .download_and_unpack(
                         &pod,
@@ -194,8 +196,6 @@ impl PluginRun<'_> {
                         self.node_dir(PLUGIN_RESULTS_DIR, node),
                     )
                     .await;
-            } else if matches!(result, Err(PluginPodError::Failed(_))) {
-                self.save_logs(&pod, node).await;
             }
             if matches!(result, Err(PluginPodError::Failed(_))) && reporter.was_last_seen_running()
             {
@@ -251,7 +251,7 @@ impl PluginRun<'_> {
         Ok(())
     }
 
-    /// Saves the logs of a running pod again and again, so that they can be read meanwhile, and outlast its loss.
+    /// Saves the logs of a running pod again and again, so that they can be read meanwhile.
     async fn keep_saving_logs(
         &self,
         pod: &PluginPod<'_>,
@@ -259,20 +259,24 @@ impl PluginRun<'_> {
         poll_interval: Duration,
         transfers: &Semaphore,
     ) -> Infallible {
-        let mut last_transfer = Duration::ZERO;
+        let (mut pause, (shortest, longest)) = (Duration::ZERO, LOG_PAUSE_RANGE);
         loop {
-            sleep(poll_interval.max(MIN_LOG_INTERVAL) + last_transfer * LOG_PAUSE_FACTOR).await;
-            let (started, _permit) = (Instant::now(), transfers.acquire().await);
-            self.save_logs(pod, node).await;
-            last_transfer = started.elapsed();
+            sleep(pause.clamp(shortest, longest).max(poll_interval)).await;
+            let (_permit, started) = (transfers.acquire().await, Instant::now());
+            let mut logs = pod.logs().await;
+            for (_, log) in &mut logs {
+                // A line that is still being written may end in the first part of a secret.
+                log.truncate(log.rfind('\n').map_or(0, |end| end + 1));
+            }
+            self.save_logs(logs, node);
+            pause = started.elapsed() * LOG_PAUSE_FACTOR;
         }
     }
 
-    /// Saves the logs of a pod. A failure is ignored, because logs do not change the verdict.
-    async fn save_logs(&self, pod: &PluginPod<'_>, node: &str) {
+    /// Saves the logs of a pod's containers. A failure is ignored, because logs do not change the verdict.
+    fn save_logs(&self, logs: Vec<(String, String)>, node: &str) {
         let directory = self.node_dir(LOGS, node);
-        for (container, log) in
-            pod.logs().await.into_iter().filter(|(name, _)| is_single_path_component(name))
+        for (container, log) in logs.into_iter().filter(|(name, _)| is_single_path_component(name))
         {
             let _ = fs::create_dir_all(&directory);
             let _ = write_file(&directory.join(container + ".txt"), self.redact(log).as_bytes());

@@ -95,8 +95,15 @@ fn only_commands_that_wait_for_a_run_say_after_an_interrupt_that_it_continues() 
             "clusters": [{"name": "c", "cluster": {"server": server}}]});
         scratch.write("kubeconfig", &kubeconfig.to_string());
         let words = ["sonobuoy", command, "--kubeconfig", "kubeconfig"];
-        let program = Program::start(scratch.multibeam_at(&program_path(), words));
-        let _connection = silent.accept().unwrap();
+        let mut program = Program::start(scratch.multibeam_at(&program_path(), words));
+        silent.set_nonblocking(true).unwrap();
+        let _connection = loop {
+            match silent.accept() {
+                Ok(connection) => break connection,
+                Err(_) => assert!(!program.has_ended(), "{command}: {}", program.stderr()),
+            }
+            std::thread::sleep(std::time::Duration::from_millis(10));
+        };
         program.signal(Signal::SIGINT);
         let stderr = program.wait().expect(1).stderr;
         assert!(stderr.contains("interrupted"), "{command}: {stderr}");
