@@ -18,14 +18,14 @@ use std::io::Read;
 
 use multibeam_ginkgo::report::GoTime;
 
-pub use case_text::{Excerpt, FailedCaseText};
+pub use case_text::Excerpt;
 pub use elements::{ElementEvent, XmlElementReader};
 pub use error::JunitError;
 pub use facts::{Junit, JunitCaseCounts, SuiteFacts, conformance_name, is_spec};
 use xml::{Tag, Token, XmlParser};
 
 use crate::go;
-use crate::limits::{MAX_CASES, MAX_MESSAGE_BYTES};
+use crate::limits::MAX_CASES;
 
 /// How a case ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,12 +51,6 @@ pub struct Case {
     pub line: u64,
     /// How it ended.
     pub state: CaseState,
-    /// The `time` in seconds, as written; empty if there is none.
-    pub time: String,
-    /// The `message` of its failure or error, shortened if it is long; empty if there is none.
-    pub message: String,
-    /// The failure text and output of the case, if it failed and has any.
-    pub printed: Option<Box<FailedCaseText>>,
 }
 
 /// The attributes of a `<testsuites>` or `<testsuite>` tag. Missing or non-numeric counters are `None`.
@@ -139,9 +133,6 @@ impl<R: Read> JunitReader<R> {
                     }
                 }
                 Token::End => {
-                    if let Some(case) = &mut self.case {
-                        self.xml.capture.end(|| case.printed.get_or_insert_default());
-                    }
                     if self.open_elements.pop() == Some(Element::Case)
                         && let Some(case) = self.case.take()
                     {
@@ -194,17 +185,12 @@ impl<R: Read> JunitReader<R> {
                 (Element::Other, Some(item))
             }
             (Some(Element::Suite), "testcase") => {
-                let (name, time) = (text("name"), text("time"));
-                let (state, message) = (CaseState::Passed, String::new());
-                self.case = Some(Case { name, line, state, time, message, printed: None });
+                self.case = Some(Case { name: text("name"), line, state: CaseState::Passed });
                 (Element::Case, None)
             }
             (Some(Element::Case), name) => {
                 if let Some(case) = self.case.as_mut() {
-                    case.apply_child(name, tag.attribute("message"));
-                    if case.state.is_failure() {
-                        self.xml.capture.start(name);
-                    }
+                    case.state = case.state.after_child(name, tag.attribute("message"));
                 }
                 (Element::Other, None)
             }
@@ -242,17 +228,6 @@ fn validate_numeric_attributes(tag: &Tag) -> Result<(), JunitError> {
         }
     }
     Ok(())
-}
-
-impl Case {
-    /// Handles an element within the case.
-    fn apply_child(&mut self, element: &str, message: &str) {
-        let state = self.state.after_child(element, message);
-        if state != self.state && state.is_failure() {
-            message[..message.floor_char_boundary(MAX_MESSAGE_BYTES)].clone_into(&mut self.message);
-        }
-        self.state = state;
-    }
 }
 
 impl CaseState {

@@ -1,16 +1,6 @@
-//! Captures the failure text and output of failed JUnit cases. Kubernetes' suites write their failure messages only as
-//! element text.
+//! Captures the texts of JUnit cases. Kubernetes' suites write their failure messages only as element text.
 
 use crate::limits::{MAX_FAILURE_TEXT_BYTES, MAX_OUTPUT_TEXT_BYTES, MAX_TOTAL_TEXT_BYTES};
-
-/// The failure text and output of a failed case.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct FailedCaseText {
-    /// The text of its failure or error.
-    pub failure: Excerpt,
-    /// The text of the `<system-err>` element that follows the failure element. Ginkgo writes the spec's log there.
-    pub output: Excerpt,
-}
 
 /// A text that may be truncated.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -26,7 +16,6 @@ pub struct Excerpt {
 pub(super) struct TextCapture {
     /// The text so far; `None` while not capturing.
     current: Option<Excerpt>,
-    is_output: bool,
     /// The size limit of `current`.
     max_bytes: usize,
     /// The bytes of all texts so far.
@@ -34,21 +23,18 @@ pub(super) struct TextCapture {
 }
 
 impl TextCapture {
-    /// Starts capturing a child element of a failed case, if it holds failure text or output.
-    pub(super) fn start(&mut self, element: &str) {
-        // Output may use only half of the file's limit, so that later failure messages still fit.
-        let (is_output, element_limit, file_limit) = match element {
-            "failure" | "error" => (false, MAX_FAILURE_TEXT_BYTES, MAX_TOTAL_TEXT_BYTES),
-            "system-err" => (true, MAX_OUTPUT_TEXT_BYTES, MAX_TOTAL_TEXT_BYTES / 2),
-            _ => return,
-        };
-        let max_bytes = element_limit.min(file_limit.saturating_sub(self.total_bytes));
-        *self = Self {
-            current: Some(Excerpt::default()),
-            is_output,
-            max_bytes,
-            total_bytes: self.total_bytes,
-        };
+    pub(super) fn start_failure(&mut self) {
+        self.start(MAX_FAILURE_TEXT_BYTES, MAX_TOTAL_TEXT_BYTES);
+    }
+
+    /// Output may use only half of the file's limit, so that later failure messages still fit.
+    pub(super) fn start_output(&mut self) {
+        self.start(MAX_OUTPUT_TEXT_BYTES, MAX_TOTAL_TEXT_BYTES / 2);
+    }
+
+    fn start(&mut self, element_limit: usize, file_limit: usize) {
+        self.max_bytes = element_limit.min(file_limit.saturating_sub(self.total_bytes));
+        self.current = Some(Excerpt::default());
     }
 
     /// Appends text, which must consist of whole UTF-8 characters.
@@ -71,39 +57,36 @@ impl TextCapture {
         excerpt.text.truncate(excerpt.text.len().saturating_sub(2 - omitted_brackets));
     }
 
-    /// Stops capturing, and stores any captured text in `destination`.
-    pub(super) fn end<'a>(&mut self, destination: impl FnOnce() -> &'a mut FailedCaseText) {
-        let Some(mut excerpt) =
-            self.current.take().filter(|excerpt| *excerpt != Excerpt::default())
-        else {
-            return;
-        };
+    /// Stops capturing, and returns the text.
+    pub(super) fn end(&mut self) -> Excerpt {
+        let mut excerpt = self.current.take().unwrap_or_default();
         excerpt.text.shrink_to_fit();
-        self.total_bytes += excerpt.text.len() + size_of::<FailedCaseText>();
-        let destination = destination();
-        *if self.is_output { &mut destination.output } else { &mut destination.failure } = excerpt;
+        self.total_bytes += excerpt.text.len();
+        excerpt
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::junit::Junit;
+    use crate::junit::{ElementEvent, XmlElementReader};
 
     #[test]
-    fn only_failed_cases_keep_their_texts_up_to_the_limits() {
+    fn texts_are_kept_up_to_the_limits() {
         let long = "x".repeat(MAX_OUTPUT_TEXT_BYTES - 1);
-        let failed = format!(
-            "<testcase><failure>a&#xA;<![CDATA[<b>]]]></failure><system-err>{long}äz</system-err></testcase>"
+        let texts = format!("<failure>a&#xA;<![CDATA[<b>]]]></failure><out>{long}äz</out>");
+        let file = texts.repeat(MAX_TOTAL_TEXT_BYTES / MAX_OUTPUT_TEXT_BYTES);
+        let (mut xml, mut texts) = (XmlElementReader::new(file.as_bytes()), Vec::new());
+        while xml.next_event().unwrap() == Some(ElementEvent::Start) {
+            texts.push(
+                if xml.name() == "out" { xml.read_output() } else { xml.read_failure() }.unwrap(),
+            );
+        }
+        let [.., failure, output] = &texts[..] else { unreachable!() };
+        assert_eq!(
+            (&*failure.text, &*output.text, output.left_out),
+            ("a\n<b>]", "", long.len() + 3)
         );
-        let xml = format!(
-            "<testsuites><testsuite><testcase><system-err>c</system-err></testcase>{}</testsuite></testsuites>",
-            failed.repeat(MAX_TOTAL_TEXT_BYTES / MAX_OUTPUT_TEXT_BYTES)
-        );
-        let cases = Junit::read(xml.as_bytes()).unwrap().cases;
-        assert_eq!(cases[0].printed, None);
-        let [first, last] = [1, cases.len() - 1].map(|at| cases[at].printed.clone().unwrap());
-        assert!(first.output == Excerpt { text: long, left_out: 3 });
-        assert_eq!((&*last.failure.text, &*last.output.text), ("a\n<b>]", ""));
+        assert!(texts[1] == Excerpt { text: long, left_out: 3 });
     }
 }

@@ -4,10 +4,10 @@
 use std::io::Read;
 
 use super::xml::{Token, XmlParser};
-use super::{FailedCaseText, JunitError};
+use super::{Excerpt, JunitError};
 
 /// Reads XML as a stream, within the [`limits`](crate::limits). Only the last tag is kept in memory. Element text is
-/// discarded unless the caller asks to capture it.
+/// discarded unless the caller asks for it.
 pub struct XmlElementReader<R> {
     xml: XmlParser<R>,
     depth: usize,
@@ -73,18 +73,21 @@ impl<R: Read> XmlElementReader<R> {
         self.xml.tag.line
     }
 
-    /// Starts capturing text as the failure text of a case.
-    pub fn capture_failure(&mut self) {
-        self.xml.capture.start("failure");
+    /// Reads the text of a failure, through the end of its element.
+    ///
+    /// # Errors
+    /// If the file is not well-formed XML.
+    pub fn read_failure(&mut self) -> Result<Excerpt, JunitError> {
+        self.xml.capture.start_failure();
+        self.skip_element().map(|()| self.xml.capture.end())
     }
 
-    /// Starts capturing text as the output of a case.
-    pub fn capture_output(&mut self) {
-        self.xml.capture.start("system-err");
-    }
-
-    /// Stops capturing, and moves any captured text to the matching field of `texts`.
-    pub fn take_text(&mut self, texts: &mut FailedCaseText) {
-        self.xml.capture.end(|| texts);
+    /// Reads the output of a case, through the end of its element.
+    ///
+    /// # Errors
+    /// If the file is not well-formed XML.
+    pub fn read_output(&mut self) -> Result<Excerpt, JunitError> {
+        self.xml.capture.start_output();
+        self.skip_element().map(|()| self.xml.capture.end())
     }
 }

@@ -76,7 +76,7 @@ impl Junit {
                         suite.count(&case);
                     }
                     if case.state.ran() || case.is_conformance() {
-                        kept_bytes += case.name.len() + case.message.len();
+                        kept_bytes += case.name.len();
                         check_byte_limit(kept_bytes, case.line)?;
                         junit.cases.push(case);
                     }

@@ -49,7 +49,6 @@ fn cases_come_with_names_states_and_lines() {
         (suite.header.line, suite.header.tests, suite.header.disabled),
         (3, Some(5), Some(1))
     );
-    assert_eq!(junit.cases[2].message, "no & yes");
     assert_eq!((suite.header.begun, junit.root.begun), (Some(1_767_225_601), None));
     assert_eq!((junit.root.line, junit.root.failures, junit.root.skipped), (2, Some(1), None));
     assert_eq!(junit.property("SkipStrings"), Some(("a\nb", 5)));
@@ -60,14 +59,7 @@ fn cases_come_with_names_states_and_lines() {
 #[test]
 fn names_escaped_twice_are_read_as_the_bot_reads_them() {
     let name = |name: &str| {
-        let case = Case {
-            printed: None,
-            name: name.into(),
-            line: 1,
-            state: CaseState::Passed,
-            time: String::new(),
-            message: String::new(),
-        };
+        let case = Case { name: name.into(), line: 1, state: CaseState::Passed };
         case.conformance_name()
     };
     assert_eq!(name("[It] a &#39;b&#39; &#34;c&#34; -&gt; [It] d"), "a 'b' \"c\" -> [It] d");

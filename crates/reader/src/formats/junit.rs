@@ -6,11 +6,11 @@ use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 
-use multibeam_conformance::junit::{ElementEvent, FailedCaseText, JunitError, XmlElementReader};
+use multibeam_conformance::junit::{ElementEvent, JunitError, XmlElementReader};
 use multibeam_conformance::limits::MAX_MESSAGE_BYTES;
 use multibeam_model::SpecState;
 
-use super::message;
+use super::message::{self, FailedCaseText};
 use crate::cases::{self, FileResults};
 use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::{FileError, Warning};
@@ -283,10 +283,8 @@ impl<R: Read> Reader<'_, R> {
 
     /// Reads an element with a failure that is not the case's first one, through its end tag.
     fn read_other_failure(&mut self, failures: &mut Vec<AttemptFailure>) -> Result<(), FileError> {
-        let (attribute, mut texts) = (self.message(), FailedCaseText::default());
-        self.xml.capture_failure();
-        self.xml.skip_element()?;
-        self.xml.take_text(&mut texts);
+        let attribute = self.message();
+        let texts = FailedCaseText { failure: self.xml.read_failure()?, ..Default::default() };
         if failures.len() < MAX_FURTHER_FAILURES {
             failures
                 .extend(message::failed_attempt("", Outcome::SKIPPED, &attribute, &texts).failures);
@@ -300,10 +298,8 @@ impl<R: Read> Reader<'_, R> {
         while let Some(event) = self.xml.next_event()? {
             if event == ElementEvent::End {
                 depth -= 1;
-                match depth {
-                    ..0 => break,
-                    0 => self.xml.take_text(&mut case.texts),
-                    _ => {}
+                if depth < 0 {
+                    break;
                 }
                 continue;
             }
@@ -315,7 +311,8 @@ impl<R: Read> Reader<'_, R> {
                 "failure" | "error" if !has_message => {
                     let state = case.failure.take().map_or(SpecState::Failed, |(state, _)| state);
                     (case.failure, has_message) = (Some((state, self.message())), true);
-                    self.xml.capture_failure();
+                    case.texts.failure = self.xml.read_failure()?;
+                    depth -= 1;
                 }
                 // An export for TestGrid has moved the message.
                 "skipped" if !self.xml.attribute("reason").is_empty() => {
@@ -326,9 +323,14 @@ impl<R: Read> Reader<'_, R> {
                     self.read_other_failure(&mut case.retries)?;
                     depth -= 1;
                 }
-                "system-err" if case.failure.is_some() => self.xml.capture_output(),
-                "system-out" if case.failure.is_some() && case.texts.output.text.is_empty() => {
-                    self.xml.capture_output()
+                name @ ("system-err" | "system-out") if case.failure.is_some() => {
+                    if name == "system-err" || case.texts.output.text.is_empty() {
+                        let output = self.xml.read_output()?;
+                        if !output.text.is_empty() {
+                            case.texts.output = output;
+                        }
+                        depth -= 1;
+                    }
                 }
                 "failure" | "error" => {
                     self.read_other_failure(&mut case.further)?;

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use multibeam_conformance::junit::FailedCaseText;
+use multibeam_conformance::junit::Excerpt;
 use multibeam_evidence::message::condense_object_dumps;
 use multibeam_ginkgo::report::attempts::without_preamble;
 use regex::Regex;
@@ -38,6 +38,15 @@ static LOCATION: LazyLock<Regex> =
 /// Matches the line in Ginkgo's log that says where the spec is defined.
 static DEFINITION: LazyLock<Regex> =
     LazyLock::new(|| compile(r"(?m)^> Enter \[It\] .* - (\S+:\d+) @ "));
+
+/// The texts of a failed case.
+#[derive(Debug, Default)]
+pub(crate) struct FailedCaseText {
+    /// The text of its failure or error.
+    pub(crate) failure: Excerpt,
+    /// The output that follows the failure. Ginkgo writes the spec's log there.
+    pub(crate) output: Excerpt,
+}
 
 fn compile(pattern: &str) -> Regex {
     Regex::new(pattern).expect("the pattern is a constant, and a test compiles it")

@@ -5,7 +5,7 @@
 use std::io::{BufRead, Read};
 use std::path::Path;
 
-use multibeam_conformance::junit::{ElementEvent, FailedCaseText, XmlElementReader};
+use multibeam_conformance::junit::{ElementEvent, Excerpt, XmlElementReader};
 use multibeam_files::read_at_most;
 use multibeam_run_format::export::sonobuoy::SonobuoyItem;
 use multibeam_run_format::plugins::ResultFormat;
@@ -135,26 +135,24 @@ fn junit_case(xml: &mut XmlElementReader<impl Read>) -> Result<SonobuoyItem, Fil
     let mut case = SonobuoyItem::new(xml.attribute("name"), "passed");
     while xml.next_event()? == Some(ElementEvent::Start) {
         let (element, message) = (xml.name().to_owned(), xml.attribute("message").to_owned());
-        match element.as_str() {
-            "failure" | "error" => xml.capture_failure(),
-            "system-out" | "system-err" => xml.capture_output(),
-            _ => {}
-        }
-        let mut texts = FailedCaseText::default();
-        xml.skip_element()?;
-        xml.take_text(&mut texts);
-        let mut text = texts.output.text;
-        match element.as_str() {
-            "skipped" => "skipped".clone_into(&mut case.status),
+        let Excerpt { mut text, left_out } = match element.as_str() {
             "failure" | "error" => {
-                text = format!("{message} {}", texts.failure.text).trim().to_owned();
                 if case.status != "skipped" {
                     "failed".clone_into(&mut case.status);
                 }
+                let failure = xml.read_failure()?;
+                Excerpt { text: format!("{message} {}", failure.text).trim().to_owned(), ..failure }
             }
-            _ => {}
-        }
-        if texts.failure.left_out + texts.output.left_out > 0 {
+            "system-out" | "system-err" => xml.read_output()?,
+            other => {
+                if other == "skipped" {
+                    "skipped".clone_into(&mut case.status);
+                }
+                xml.skip_element()?;
+                continue;
+            }
+        };
+        if left_out > 0 {
             text += " […]";
         }
         if !text.is_empty() {
