@@ -214,7 +214,7 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         content.roster.bytes = self.roster_bytes;
         let result = match &format {
             Format::Junit => junit::read(input, path, &mut content),
-            Format::Go => go::read(input, path, &mut content),
+            Format::Go => go::read(input, path, &mut content).map(drop),
             Format::Counts(tool) => formats::counts::read(tool, input, path, &mut content),
             Format::Ginkgo => ginkgo::read(input, &[], &mut content, &mut |spec, raw| {
                 self.observer.iter_mut().for_each(|observer| observer(relative_dir, spec, raw));

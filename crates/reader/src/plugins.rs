@@ -113,25 +113,20 @@ fn open_as_utf8(path: &Path) -> io::Result<impl BufRead> {
 }
 
 /// Parses one result file into `content`. A file with only data and no tests yields the synthetic test
-/// [`DATA_PLUGIN_TEST`]. Go output without any test is an error.
+/// [`DATA_PLUGIN_TEST`]. Go output without any event is an error.
 fn read_file(
     format: ResultFormat,
     path: &Path,
     content: &mut FileResults,
 ) -> Result<(), FileError> {
     let input = || open_as_utf8(path);
-    let counts_before = content.case_count_and_bytes;
     let is_data_only = match format {
         ResultFormat::Raw => true,
         ResultFormat::Manual => manual::read(input()?, content)?,
         ResultFormat::Junit => return junit::read(input()?, path, content),
         ResultFormat::Gojson => {
-            go::read(input()?, path, content)?;
-            return if content.case_count_and_bytes == counts_before {
-                Err(FileError::Event { line: 1 })
-            } else {
-                Ok(())
-            };
+            let has_event = go::read(input()?, path, content)?;
+            return if has_event { Ok(()) } else { Err(FileError::Event { line: 1 }) };
         }
     };
     if is_data_only {

@@ -1,7 +1,7 @@
 //! `multibeam sonobuoy` and `multibeam hydrophone`: drop-in replacements for those tools.
 
 use multibeam_files::output::Stdout;
-use multibeam_rt::drain::Signals;
+use multibeam_rt::drain::{ShutdownSignal, Signals};
 use multibeam_switching::{Failure, Tool, run_command_line};
 
 use crate::args::RawArgs;
@@ -18,9 +18,16 @@ async fn run_tool(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
     let args = args.map_err(|arg| CliError::input(format!("expected UTF-8, got {arg:?}")))?;
     let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
     let (version, notices) = (env!("MULTIBEAM_VERSION"), stderr_notices());
-    let result =
-        run_command_line(tool, &args, version, &mut Stdout, &notices, signals.recv()).await;
+    let mut signal = None;
+    let interrupt = async { signal = Some(signals.recv().await) };
+    let result = run_command_line(tool, &args, version, &mut Stdout, &notices, interrupt).await;
     let Err(Failure { error, lacks_results }) = result else { return Ok(Exit::SUCCESS) };
     let _printed = error.map(|error| CliError::from(error).print_now());
-    Ok(if lacks_results { Exit::INCOMPLETE } else { Exit::FAILED })
+    Ok(match signal {
+        // What a shell reports for the real tools, which these signals kill.
+        Some(ShutdownSignal::Interrupt) => Exit(130),
+        Some(ShutdownSignal::Terminate) => Exit(143),
+        None if lacks_results => Exit::INCOMPLETE,
+        None => Exit::FAILED,
+    })
 }

@@ -26,7 +26,7 @@ const PART_MIB: u64 = 4;
 
 /// Limits on how much of the end of a container's log is kept.
 const LOG_LIMITS: LogOptions =
-    LogOptions { previous: false, has_times: false, since: None, lines: 100_000, bytes: 8 << 20 };
+    LogOptions { previous: false, has_times: false, since: None, lines: 1 << 20, bytes: 8 << 20 };
 
 /// A plugin signals completion by creating a file called `done`. The file must exist for this long, because Sonobuoy
 /// allows the plugin's other containers to remove it again.

@@ -69,15 +69,20 @@ pub(super) fn is_event(line: &str) -> bool {
         && ["\"Package\":", "\"Test\":", "\"ImportPath\":"].iter().any(|key| line.contains(key))
 }
 
-/// Adds a file's results to `content`, as far as they can be read.
+/// Whether a line is part of a failure in another layout, such as indented JSON.
+fn reports_failure(line: &str) -> bool {
+    line.to_ascii_lowercase().replace(' ', "").contains(r#""action":"fail""#)
+}
+
+/// Adds a file's results to `content`, as far as they can be read. Returns whether it has any event.
 pub(crate) fn read(
     mut input: impl BufRead,
     path: &Path,
     content: &mut FileResults,
-) -> Result<(), FileError> {
+) -> Result<bool, FileError> {
     let mut reader =
         Reader { content, running: BTreeMap::new(), builds: BTreeMap::new(), bytes: 0, line: 0 };
-    let (mut bytes, mut has_warned) = (Vec::new(), false);
+    let (mut bytes, mut has_warned, mut has_event) = (Vec::new(), false, false);
     while input.by_ref().take(MAX_EVENT_LINE_BYTES as u64 + 1).read_until(b'\n', &mut bytes)? > 0 {
         reader.line += 1;
         if bytes.len() > MAX_EVENT_LINE_BYTES {
@@ -89,12 +94,16 @@ pub(crate) fn read(
         let text = String::from_utf8_lossy(&bytes);
         let words = || Vec::from_iter(text.split_whitespace().take(5));
         match serde_json::from_str::<Event>(&text) {
-            Ok(event) if !event.action.is_empty() => reader.handle_event(event)?,
-            _ if is_event(&text) || text.starts_with("{\"Time") => {
+            Ok(event) if !event.action.is_empty() => {
+                has_event = true;
+                reader.handle_event(event)?;
+            }
+            _ if is_event(&text) || reports_failure(&text) || text.starts_with("{\"Time") => {
                 return Err(FileError::Event { line: reader.line });
             }
             // Before Go 1.24, build failures are plain text instead of events.
             _ if matches!(words()[..], ["FAIL", _, "[build" | "[setup", "failed]"]) => {
+                has_event = true;
                 reader.add_test(words()[1], PACKAGE_FAILURE_TEST, FAILED, &text, None)?;
             }
             _ if text.trim().is_empty() || has_warned => {}
@@ -116,7 +125,7 @@ pub(crate) fn read(
             reader.add_test(&package, &test, Outcome::Interrupted, "", None)?;
         }
     }
-    Ok(())
+    Ok(has_event)
 }
 
 const FAILED: Outcome = Outcome::Failed { state: SpecState::Failed, kind: FailureKind::Failed };

@@ -1,9 +1,11 @@
 //! The items of a plugin's files, as Sonobuoy v0.57.6 writes them.
 
 use multibeam_run_format::export::sonobuoy::SonobuoyItem;
-use multibeam_run_format::plugins::ResultFormat::{self, Gojson, Junit};
+use multibeam_run_format::plugins::ResultFormat::{self, Gojson, Junit, Manual};
 
 use crate::plugins::file_item;
+
+const PASS: &str = r#"{"Action":"pass","Test":"A"}"#;
 
 /// Each leaf as `PATH STATUS DETAILS`, and the status of the file.
 fn leaves(format: ResultFormat, content: &str) -> (Vec<String>, String) {
@@ -56,7 +58,30 @@ fn each_end_of_a_go_test_is_an_item() {
 }
 
 #[test]
-fn a_failure_that_sonobuoy_overlooks_fails_the_file() {
+fn a_go_package_without_tests_has_passed() {
+    assert_eq!(leaves(Gojson, r#"{"Action":"skip","Package":"p"}"#).1, "passed");
+}
+
+#[test]
+fn the_status_of_a_group_follows_from_its_leaves() {
+    for (groups, expected) in [
+        (
+            "{status: passed, items: [{status: failed}]}, {status: failed, items: [{status: passed}]}",
+            ["failed", "passed"],
+        ),
+        (
+            "{items: [{status: warn}, {}]}, {items: [{status: passed}]}",
+            ["unknown: 1, warn: 1", "passed: 1"],
+        ),
+    ] {
+        let directory = super::tree(&[("f", &format!("items: [{groups}]"))]);
+        let file = file_item(Manual, &directory.path().join("f"));
+        assert_eq!(Vec::from_iter(file.items.iter().map(|group| &group.status)), expected);
+    }
+}
+
+#[test]
+fn a_failure_that_is_no_item_fails_the_file() {
     let suite = |content| format!("<testsuite><testcase name='good'/>{content}</testsuite>");
     for (format, content, name) in [
         (
@@ -73,6 +98,9 @@ fn a_failure_that_sonobuoy_overlooks_fails_the_file() {
         ),
         (Junit, "<testsuite>".to_owned(), "not well-formed"),
         (Junit, suite("<error message='of the suite'/>"), ""),
+        (Gojson, format!("{PASS}\n{{\n  \"Action\": \"fail\",\n  \"Test\": \"B\"\n}}"), "line 3"),
+        (Gojson, format!("{PASS}\n{{\"action\":\"fail\",\"test\":\"B\"}}"), "line 2"),
+        (Gojson, String::new(), "line 1"),
         (Gojson, r#"{"Action":"run","Package":"p","Test":"TestCutOff"}"#.to_owned(), ""),
         (Gojson, r#"{"Action":"fail","Package":"does/not/compile"}"#.to_owned(), "TestMain"),
     ] {

@@ -1,7 +1,7 @@
 //! Runs the `multibeam` binary with a translated command line, and prints the output of commands that need no child
 //! process.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal as _, Write};
 use std::os::fd::AsFd as _;
 use std::process::Stdio;
 
@@ -10,6 +10,7 @@ use multibeam_kubernetes::host::Executable;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
 use multibeam_text::ci::escape_ci_commands;
+use multibeam_text::sanitize_lines;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -79,6 +80,12 @@ pub(super) fn is_stdout_closed() -> bool {
 /// command can return this result as its own success.
 pub(super) fn print_escaped(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
     print_verbatim(out, &escape_ci_commands(text))
+}
+
+/// Prints lines of a log. Scripts get tabs and colours as they are, but a terminal would interpret escape sequences.
+pub(super) fn print_log(out: &mut dyn Write, lines: &str) -> Result<bool, Error> {
+    let safe = io::stdout().is_terminal().then(|| sanitize_lines(lines));
+    print_escaped(out, &format!("{}\n", safe.as_deref().unwrap_or(lines)))
 }
 
 /// Like [`print_escaped`], but without escaping. Only for text that contains nothing from a cluster or a suite. A

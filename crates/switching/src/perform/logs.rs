@@ -11,10 +11,9 @@ use multibeam_run_format::export::sonobuoy::{
 };
 use multibeam_run_format::layout::E2E_LOG;
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
-use multibeam_text::sanitize_lines;
 use tokio::time::timeout;
 
-use super::child_process::{is_stdout_closed, print_escaped, run_command};
+use super::child_process::{is_stdout_closed, print_escaped, print_log, run_command};
 use super::current_run::CurrentRunLink;
 use super::plugin_logs::PodLogPrinter;
 
@@ -86,7 +85,7 @@ pub(super) fn print_suite_log(
                 .iter()
                 .any(|start| line.starts_with(start));
             if has_counts || !only_counts {
-                print_escaped(out, &format!("{}\n", sanitize_lines(&line)))?;
+                print_log(out, &line)?;
             }
         }
         print_escaped(

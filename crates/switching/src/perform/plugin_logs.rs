@@ -10,9 +10,8 @@ use std::time::SystemTime;
 use multibeam_run_format::plugins::{LOGS, is_log_file};
 use multibeam_support::error::{Error, ErrorKind};
 use multibeam_support::files::{read_error, read_limited};
-use multibeam_text::sanitize_lines;
 
-use super::child_process::print_escaped;
+use super::child_process::{print_escaped, print_log};
 use super::current_run::CurrentRun;
 
 /// The size limit for a saved log.
@@ -76,8 +75,7 @@ impl<'a> PodLogPrinter<'a> {
                     if !new.is_empty() {
                         let container = file.file_stem().unwrap_or_default().to_string_lossy();
                         self.announce(&plugin.sonobuoy_pod_name(node), &container, out)?;
-                        let lines = sanitize_lines(new.strip_suffix('\n').unwrap_or(new));
-                        print_escaped(out, &format!("{lines}\n"))?;
+                        print_log(out, new.strip_suffix('\n').unwrap_or(new))?;
                     }
                 }
             }

@@ -43,22 +43,32 @@ impl SonobuoyItem {
         self.details.get("error").is_some_and(|reason| *reason == self.name)
     }
 
-    /// Creates a parent of `items`. Its status is `failed` if any leaf failed, `unknown` if any leaf is unknown or
-    /// `items` is empty, and `passed` otherwise. If any leaf has a custom status, the parent lists the count of each
-    /// status instead.
+    /// Creates a parent of `items`, and derives the status of each parent in that tree from its leaves: `failed` if any
+    /// has failed, `unknown` if any is unknown or there is none, and `passed` otherwise. If the tree has a custom
+    /// status, each parent lists the count of each status instead.
     pub fn with_children(name: impl Into<String>, items: Vec<Self>) -> Self {
         let mut item = Self { name: name.into(), items, ..Self::default() };
-        let counts = item.counts();
+        let is_custom = |leaf: &&Self| !STANDARD_STATUSES.contains(&leaf.status.as_str());
+        item.derive_statuses(item.leaves().iter().any(is_custom));
+        item
+    }
+
+    fn derive_statuses(&mut self, has_custom: bool) {
+        if self.items.is_empty() && !self.status.is_empty() {
+            return;
+        }
+        self.items.iter_mut().for_each(|item| item.derive_statuses(has_custom));
+        let counts = self.counts();
         let has = |status| counts.contains_key(status);
-        item.status = match () {
-            () if counts.keys().any(|status| !STANDARD_STATUSES.contains(&status.as_str())) => {
+        self.status = match () {
+            () if self.items.is_empty() => "unknown".to_owned(),
+            () if has_custom => {
                 Vec::from_iter(counts.iter().map(|(status, n)| format!("{status}: {n}"))).join(", ")
             }
             () if has("failed") || has("timeout") => "failed".to_owned(),
-            () if has("unknown") || has("") => "unknown".to_owned(),
+            () if has("unknown") => "unknown".to_owned(),
             () => "passed".to_owned(),
         };
-        item
     }
 
     /// Adds an entry to the item's `meta`.

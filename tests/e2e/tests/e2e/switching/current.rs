@@ -105,7 +105,7 @@ fn only_commands_that_wait_for_a_run_say_after_an_interrupt_that_it_continues() 
             std::thread::sleep(std::time::Duration::from_millis(10));
         };
         program.signal(Signal::SIGINT);
-        let stderr = program.wait().expect(1).stderr;
+        let stderr = program.wait().expect(130).stderr;
         assert!(stderr.contains("interrupted"), "{command}: {stderr}");
         assert_eq!(stderr.contains("continues"), has_hint, "{command}: {stderr}");
     }

@@ -196,7 +196,7 @@ fn slow_the_tests_of_a_plugin_keep_their_names_and_texts() {
 fn slow_a_plugin_is_seen_while_it_runs() {
     let start = r#"
         gate() { echo "until [ -e $PWD/$1 ]; do sleep 0.1; done"; }
-        script="printf 'one\nt'; $(gate two); echo wo; $(gate end); yes $(printf %099d 0) | head -50000; echo last; touch \$SONOBUOY_RESULTS_DIR/out"
+        script="printf 'a\tb\none\nt'; $(gate two); echo wo; $(gate end); yes $(printf %099d 0) | head -50000; echo last; touch \$SONOBUOY_RESULTS_DIR/out"
         sonobuoy gen plugin -n slow -i i -c sh -a -c -a "$script" > slow.yaml
         sonobuoy gen plugin -n broken -i i -c false > broken.yaml
         sonobuoy run -m quick -p e2e -p slow.yaml -p broken.yaml"#;
@@ -210,7 +210,7 @@ fn slow_a_plugin_is_seen_while_it_runs() {
     check(&[
         (start, 0, &[]),
         ("until sonobuoy logs -p slow | grep -qx one; do sleep 0.2; done", 0, &[]),
-        ("sonobuoy logs -p slow", 0, &[header, "one"]),
+        ("sonobuoy logs -p slow", 0, &[header, "a\tb", "one"]),
         (
             "until sonobuoy status | grep -qE 'broken +(failed|complete)'; do sleep 0.2; done; sonobuoy status",
             0,
