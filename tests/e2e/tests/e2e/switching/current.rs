@@ -7,7 +7,7 @@ use std::net::TcpListener;
 use multibeam_apiserver::Reply;
 use multibeam_e2e::{Program, ProgramOutput, Scratch, program_path};
 use nix::sys::signal::Signal;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{scratch_with_tools, sh};
 use crate::support::lab::{Cluster, Lab};
@@ -78,10 +78,10 @@ fn slow_delete_cancels_a_run_and_does_not_wait_for_a_cluster_that_is_gone() {
     east.die();
     let stderr = sh(&scratch, &east, "sonobuoy delete --wait").expect(1).stderr;
     assert!(stderr.contains("cancelling") && !stderr.contains("results of the run"), "{stderr}");
-    let script =
-        "touch gate.parallel gate.serial; sonobuoy wait || cat state/multibeam/current/*/run.json";
-    let stdout = sh(&scratch, &east, script).expect(0).stdout;
-    assert!(stdout.contains("cancelledBy"), "{stdout}");
+    let script = "touch gate.parallel gate.serial; sonobuoy wait >&2 || true
+        cat state/multibeam/current/*/run.json";
+    let run: Value = serde_json::from_str(&sh(&scratch, &east, script).expect(0).stdout).unwrap();
+    assert!(run["cancelledBy"].is_string(), "{run}");
 }
 
 #[test]
