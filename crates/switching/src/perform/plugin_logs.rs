@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::Write;
 use std::mem::replace;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use multibeam_run_format::plugins::{LOGS, is_log_file};
@@ -62,20 +62,11 @@ impl<'a> PodLogPrinter<'a> {
                 let files = fs::read_dir(directory.join(LOGS).join(node)).into_iter().flatten();
                 let files = BTreeSet::from_iter(files.flatten().map(|entry| entry.path()));
                 for file in files.iter().filter(|file| is_log_file(file)) {
-                    let printed = self.printed.entry(file.clone()).or_default();
-                    let version =
-                        file.metadata().and_then(|file| Ok((file.len(), file.modified()?))).ok();
-                    if version.is_some() && replace(&mut printed.version, version) == version {
-                        continue;
-                    }
-                    let log = read_limited(file, MAX_LOG_BYTES)
-                        .map_err(|error| read_error(ErrorKind::Environment, file, error))?;
-                    let log = String::from_utf8_lossy(&log);
-                    let new = printed.advance(&log);
+                    let new = self.printed.entry(file.clone()).or_default().read_new(file)?;
                     if !new.is_empty() {
                         let container = file.file_stem().unwrap_or_default().to_string_lossy();
                         self.announce(&plugin.sonobuoy_pod_name(node), &container, out)?;
-                        print_log(out, new.strip_suffix('\n').unwrap_or(new))?;
+                        print_log(out, new.strip_suffix('\n').unwrap_or(&new))?;
                     }
                 }
             }
@@ -94,6 +85,17 @@ struct PrintedEnd {
 }
 
 impl PrintedEnd {
+    /// What the file has gained since the last call. An unchanged file is not read.
+    fn read_new(&mut self, file: &Path) -> Result<String, Error> {
+        let version = file.metadata().and_then(|file| Ok((file.len(), file.modified()?))).ok();
+        if version.is_some() && replace(&mut self.version, version) == version {
+            return Ok(String::new());
+        }
+        let log = read_limited(file, MAX_LOG_BYTES)
+            .map_err(|error| read_error(ErrorKind::Environment, file, error))?;
+        Ok(self.advance(&String::from_utf8_lossy(&log)).to_owned())
+    }
+
     /// What follows this place in a later copy of the log. A copy has only the end of a long log, so the place may have
     /// moved toward its start. That of a new pod does not have it at all.
     fn advance<'a>(&mut self, log: &'a str) -> &'a str {

@@ -6,6 +6,7 @@ use std::net::TcpListener;
 
 use multibeam_apiserver::Reply;
 use multibeam_e2e::{Program, ProgramOutput, Scratch, program_path};
+use multibeam_fixtures::wait_for;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
@@ -97,13 +98,10 @@ fn only_commands_that_wait_for_a_run_say_after_an_interrupt_that_it_continues() 
         let words = ["sonobuoy", command, "--kubeconfig", "kubeconfig"];
         let mut program = Program::start(scratch.multibeam_at(&program_path(), words));
         silent.set_nonblocking(true).unwrap();
-        let _connection = loop {
-            match silent.accept() {
-                Ok(connection) => break connection,
-                Err(_) => assert!(!program.has_ended(), "{command}: {}", program.stderr()),
-            }
-            std::thread::sleep(std::time::Duration::from_millis(10));
-        };
+        let _connection = wait_for("a connection", || {
+            assert!(!program.has_ended(), "{command}: {}", program.stderr());
+            silent.accept().ok()
+        });
         program.signal(Signal::SIGINT);
         let stderr = program.wait().expect(130).stderr;
         assert!(stderr.contains("interrupted"), "{command}: {stderr}");
