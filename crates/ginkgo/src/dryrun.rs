@@ -34,6 +34,8 @@ pub enum DryRunError {
 pub struct DryRun {
     /// The suite and its configuration.
     pub suite: SuiteHeader,
+    /// The JSON of all of the report's fields except the specs.
+    pub suite_json: String,
     /// The specs, without suite nodes.
     pub specs: Vec<PlannedSpec>,
     /// Raw reports of the suite nodes.
@@ -85,9 +87,10 @@ impl DryRun {
         // The specs are nearly all of the file, so the header is read without them.
         let raw_specs = fields.remove("SpecReports").map_or("null", RawValue::get);
         let raw_specs: Option<Vec<&RawValue>> = serde_json::from_str(raw_specs)?;
-        let suite = serde_json::from_str(&serde_json::to_string(fields)?)?;
+        let suite_json = serde_json::to_string(fields)?;
+        let suite = serde_json::from_str(&suite_json)?;
 
-        let mut dry_run = Self { suite, specs: Vec::new(), suite_nodes: Vec::new() };
+        let mut dry_run = Self { suite, suite_json, specs: Vec::new(), suite_nodes: Vec::new() };
         for raw in raw_specs.unwrap_or_default() {
             let header: SpecHeader = serde_json::from_str(raw.get())?;
             let raw = file.slice_ref(raw.get().as_bytes());

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::disposition::UNFINISHED_SUITE_REASON;
-use multibeam_ginkgo::report::{GoTime, SuiteConfig, SuiteHeader, parse_reports};
+use multibeam_ginkgo::report::{GoTime, SuiteConfig, SuiteHeader};
 use multibeam_ledger::merge::MergedTargetReport;
 use multibeam_model::Timestamp;
 use multibeam_model::record::RunRecord;
@@ -23,8 +23,8 @@ pub(super) fn build_suite_header(
     merged: &MergedTargetReport,
     end: GoTime,
 ) -> Result<SuiteHeader, FileError> {
-    let dry_run = parse_reports(&discovery.report).map_err(FileError::DryRun)?;
-    let mut dry_run = dry_run.into_iter().next().map(|report| report.suite).unwrap_or_default();
+    let header = discovery.dry_run.suite_json.as_bytes();
+    let mut dry_run = SuiteHeader::parse(header).map_err(FileError::DryRun)?;
     if spec
         .targets
         .get(target.0 as usize)
