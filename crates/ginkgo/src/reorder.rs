@@ -1,15 +1,16 @@
-//! Predicts the result of spec discovery for another seed, focus, or skip, without starting the suite. Discovery runs a
+//! Predicts the result of spec discovery for another seed or other filters, without starting the suite. Discovery runs a
 //! *probe* (a Ginkgo run that only lists specs), and produces a *catalog* (the specs and their execution groups) and a
 //! dry run report.
 //!
-//! A seed only decides the order of a suite, by the rules in [`order`](crate::order). Patterns only decide which specs
-//! are selected. But a suite's code may read the seed or the patterns, and Go's regex syntax differs slightly from
+//! A seed only decides the order of a suite, by the rules in [`order`](crate::order). Filters only decide which specs
+//! are selected. But a suite's code may read the seed or the filters, and Go's regex syntax differs slightly from
 //! Rust's. So in case of doubt, callers check the prediction against what the suite reports.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use multibeam_text::release::MinorRelease;
 use regex::Regex;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value};
@@ -18,14 +19,18 @@ use crate::argv::SuiteOptions;
 use crate::catalog::{Catalog, CatalogInputs, SpecIndex};
 use crate::conclude::infer_spec_order;
 use crate::dryrun::{DryRun, Selection, report_from_probe};
+use crate::labels::LabelFilter;
 use crate::order::{ObservedOrder, guess_ordered_containers};
 use crate::priority::{self, inferred_priority};
 use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::protocol::{PreRunStats, SuiteReport};
 use crate::spec::SpecState;
 
+/// The suite of an earlier release knows no sets in label filters, and adds a skip if it gets only such a filter.
+const FULL_LABEL_FILTERS: MinorRelease = MinorRelease::new(1, 31);
+
 /// Predicts the catalog and the dry run's report for `seed` and `options`. `earlier` and `report` must come from a
-/// discovery of the same binary, with the same options apart from focus and skip. Returns `None` if the new order
+/// discovery of the same binary, with the same options apart from focus, skip, and label filter. Returns `None` if the new order
 /// cannot be derived with certainty.
 pub fn predict_discovery(
     earlier: &Catalog,
@@ -66,9 +71,19 @@ pub fn has_same_options(earlier: &Catalog, options: &SuiteOptions) -> bool {
         == multibeam_model::secrets::redact_arguments(&options.identifying_args(earlier.seed))
 }
 
+/// Whether Kubernetes' suite, which `earlier` lists, is sure to apply the filters of `options` as a prediction does.
+pub fn selects_as_in_go(earlier: &Catalog, options: &SuiteOptions) -> bool {
+    let has_plain_labels = options.label_filter.as_ref().is_none_or(|filter| {
+        let release = earlier.suite_version.as_deref().and_then(MinorRelease::parse);
+        release >= Some(FULL_LABEL_FILTERS)
+            && LabelFilter::parse(filter).is_ok_and(|filter| filter.regexps().next().is_none())
+    });
+    has_plain_labels && has_plain_patterns(options)
+}
+
 /// Whether the focus and the skip use only syntax that means the same in Go's regular expressions as in Rust's: no
 /// classes, counts, or flags, and no escaped letters except `\s`.
-pub fn selects_as_in_go(options: &SuiteOptions) -> bool {
+fn has_plain_patterns(options: &SuiteOptions) -> bool {
     options.focus.iter().chain(&options.skip).all(|pattern| {
         let mut chars = pattern.chars().peekable();
         while let Some(c) = chars.next() {
@@ -88,14 +103,20 @@ pub fn selects_as_in_go(options: &SuiteOptions) -> bool {
     })
 }
 
-/// Marks the probe's specs as selected or not by the focus and skip patterns of `options`, as Ginkgo would. Returns
+/// Marks the probe's specs as selected or not by the filters of `options`, as Ginkgo would. Returns
 /// `None` if the selection cannot be predicted, or is empty.
 fn reselect(probe: &mut ProbeOutcome, earlier: &Catalog, options: &SuiteOptions) -> Option<()> {
-    let has_non_text_filters =
-        earlier.programmatic_focus || !earlier.filters.label_filter.is_empty();
-    if has_non_text_filters || !options.selects_only_by_text() {
+    let earlier_labels = &earlier.filters.label_filter;
+    let has_own_label_filter = !earlier_labels.is_empty()
+        && !earlier.arguments.contains(&format!("--ginkgo.label-filter={earlier_labels}"));
+    if earlier.programmatic_focus || has_own_label_filter || !options.selects_by_names_and_labels()
+    {
         return None;
     }
+    let label_text = options.label_filter.as_deref().unwrap_or_default();
+    let label_filter = LabelFilter::parse(label_text).ok()?;
+    // Many specs have the same labels, and a filter compiles its regular expressions each time.
+    let mut is_selected_by_labels = BTreeMap::new();
     let [focus, skip] =
         [&options.focus, &options.skip].map(|patterns| Regex::new(&patterns.join("|")));
     let (focus, skip) = (focus.ok()?, skip.ok()?);
@@ -103,8 +124,14 @@ fn reselect(probe: &mut ProbeOutcome, earlier: &Catalog, options: &SuiteOptions)
     for listed in probe.parallel.iter_mut().flatten().chain(&mut probe.serial) {
         let text = format!("{} {}", earlier.suite_description, listed.header.key().text);
         let is_skipped = !skip.as_str().is_empty() && skip.is_match(&text);
-        listed.selected =
-            listed.header.state != SpecState::Pending && focus.is_match(&text) && !is_skipped;
+        let labels = [listed.header.labels(), probe.suite.header.suite_labels.clone()].concat();
+        let has_labels = (*is_selected_by_labels
+            .entry(labels)
+            .or_insert_with_key(|labels| label_filter.matches(labels)))?;
+        listed.selected = listed.header.state != SpecState::Pending
+            && has_labels
+            && focus.is_match(&text)
+            && !is_skipped;
         priority::remove_inferred_priority(listed);
         stats.specs_that_will_run += u32::from(listed.selected);
     }
@@ -114,6 +141,7 @@ fn reselect(probe: &mut ProbeOutcome, earlier: &Catalog, options: &SuiteOptions)
     let config = [
         ("FocusStrings", to_json_list(&options.focus)),
         ("SkipStrings", to_json_list(&options.skip)),
+        ("LabelFilter", label_text.into()),
     ];
     probe.suite = rewrite_suite_report(&probe.suite, config, stats)?;
     if earlier.ginkgo.exact.is_some_and(priority::has_unreported_priorities) {
@@ -201,7 +229,7 @@ mod tests {
     fn only_plain_patterns_are_known_to_select_as_in_go() {
         let selects_alike = |pattern: &str| {
             let skip = vec![pattern.to_owned()];
-            selects_as_in_go(&SuiteOptions { skip, ..SuiteOptions::default() })
+            has_plain_patterns(&SuiteOptions { skip, ..SuiteOptions::default() })
         };
         for pattern in [r"\[sig-node\] Pods.*\[Conformance\]$", r"(Secrets|ConfigMap)\sshould a+?"]
         {

@@ -38,11 +38,13 @@ impl From<&SuiteConfig> for Filters {
 }
 
 impl SuiteOptions {
-    /// Whether specs are selected by a focus or a skip, and by nothing else.
-    pub fn selects_only_by_text(&self) -> bool {
+    /// Whether specs are selected by a focus, a skip, or a label filter, and by nothing else. Without any of these,
+    /// Kubernetes' suite adds a skip of its own.
+    pub fn selects_by_names_and_labels(&self) -> bool {
         let is_filter_flag =
             |arg: &String| parse_flag(arg).is_some_and(|(name, _)| FILTER_FLAGS.contains(&name));
         let has_patterns = !self.focus.is_empty() || !self.skip.is_empty();
-        has_patterns && self.label_filter.is_none() && !self.args.iter().any(is_filter_flag)
+        let has_labels = self.label_filter.as_ref().is_some_and(|filter| !filter.is_empty());
+        (has_patterns || has_labels) && !self.args.iter().any(is_filter_flag)
     }
 }

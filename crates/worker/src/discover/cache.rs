@@ -48,13 +48,14 @@ impl CacheKey {
         Self::with_seed(binary, options, options.seed)
     }
 
-    /// A key that ignores the seed, the values of focus and skip, and the flags that only say how to reach the cluster.
+    /// A key that ignores the seed, the focus, skip, and label filter, and the flags that only say how to reach the cluster.
     pub(super) fn ignoring_seed(binary: &Binary, options: &DiscoverOptions) -> Self {
         let mut generalized = options.clone();
         take_flag_values(&mut generalized.options.args, &CONNECTION_FLAGS);
-        if generalized.options.selects_only_by_text() {
-            (generalized.options.focus, generalized.options.skip) =
-                (vec!["*".to_owned()], Vec::new());
+        if generalized.options.selects_by_names_and_labels() {
+            generalized.options.focus = vec!["*".to_owned()];
+            generalized.options.skip.clear();
+            generalized.options.label_filter = None;
         }
         Self::with_seed(binary, &generalized, -1)
     }
@@ -103,7 +104,7 @@ fn contents_of_flag_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
     contents
 }
 
-/// Metadata shared by discoveries that differ only in their seed, focus, and skip.
+/// Metadata shared by discoveries that differ only in their seed and filters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SeedInfo {
     format: u32,

@@ -1,7 +1,7 @@
 //! Reuses the cached catalog (spec list) of Kubernetes' suite, because listing its thousands of specs takes ten seconds
 //! or more.
 //!
-//! A new focus or skip is applied to the cached list. The run checks the result: if every expected spec runs and the
+//! A new focus, skip, or label filter is applied to the cached list. The run checks the result: if every expected spec runs and the
 //! counts match, no other spec can have been selected. A wrong list would make the run incomplete, so where there is any
 //! doubt, a quick start of the suite first has to report the same spec count, selected count, and filters.
 //!
@@ -84,6 +84,8 @@ pub(super) async fn reuse_or_list_specs(
     }
     let has_same_filters =
         cached.as_ref().is_some_and(|cached| has_same_options(&cached.0, &options.options));
+    let is_selection_certain = has_same_filters
+        || cached.as_ref().is_some_and(|cached| selects_as_in_go(&cached.0, &options.options));
     let scratch = cache.create_scratch_dir()?;
     let discoverer = Discoverer::new(guard, options, binary, scratch.path()).await;
     let key = CacheKey::new(binary, options);
@@ -94,7 +96,7 @@ pub(super) async fn reuse_or_list_specs(
     // A script may read anything, and Kubernetes' suite only its arguments and variables.
     let is_certain = discoverer.traits.is_kubernetes_binary()
         && seed_info.as_ref().is_some_and(|seed_info| seed_info.is_confirmed(&source_key))
-        && (has_same_filters || selects_as_in_go(&options.options));
+        && is_selection_certain;
     let header = OptionFuture::from((!is_certain).then(|| discoverer.read_suite_header()));
     let is_confirmed = |header: &Option<Option<SuiteHeader>>, catalog: &Catalog| {
         header.as_ref().is_none_or(|header| header_matches_catalog(header.as_ref(), catalog))
@@ -136,7 +138,7 @@ pub(super) async fn reuse_or_list_specs(
     }
 }
 
-/// The latest cached discovery with another seed, focus, or skip, if the result for `options` can be predicted from it.
+/// The latest cached discovery with another seed or other filters, if the result for `options` can be predicted from it.
 fn find_similar(
     seed_info: &SeedInfo,
     cache: &DiscoveryCache,
@@ -238,7 +240,7 @@ async fn list_and_compare(
     Ok((catalog, dry_run, false))
 }
 
-/// Predicts the result of a discovery from a cached one with another seed, focus, or skip.
+/// Predicts the result of a discovery from a cached one with another seed or other filters.
 async fn predict(
     cached: Option<CachedDiscovery>,
     options: &DiscoverOptions,

@@ -165,28 +165,33 @@ async fn slow_the_order_with_another_seed_can_be_computed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() {
+async fn slow_a_new_filter_needs_no_listing_unless_the_suite_disagrees() {
     let dir = tempfile::tempdir().unwrap();
     // This is the Ginkgo of Kubernetes v1.36, whose priorities have to be inferred.
     let mut options = large_suite_options(&built("2.28.0", "shaped.test"), &dir);
-    let cases: [(&[&str], &[&str], bool); 5] = [
-        (&["sig-node"], &[], false),
-        (&["(?i)dns", r"\[Serial\]"], &["Daemon", "taint"], true),
-        (&[], &["sig-(node|apps)"], true),
+    let cases: [(&[&str], &[&str], Option<&str>, bool); 9] = [
+        (&["sig-node"], &[], Some("!Serial"), false),
+        (&["(?i)dns", r"\[Serial\]"], &["Daemon", "taint"], None, true),
+        (&[], &["sig-(node|apps)"], None, true),
+        (&[], &[], Some("serial"), true),
+        (&["sig-apps"], &["Daemon"], Some("!(Slow, Serial)"), true),
+        (&[], &[], Some("/^S/ && Feature: isEmpty"), true),
         // Only in Rust is this an intersection of classes.
-        (&["sig-cli|sig-[a&&b]pps"], &[], false),
-        (&[r"\Q[sig-auth]\E"], &[], false),
+        (&["sig-cli|sig-[a&&b]pps"], &[], None, false),
+        (&[], &[], Some("/Slow|S[e&&x]rial/"), false),
+        (&[r"\Q[sig-auth]\E"], &[], None, false),
     ];
-    for (number, (focus, skip, is_cached)) in cases.into_iter().enumerate() {
+    for (number, (focus, skip, labels, is_cached)) in cases.into_iter().enumerate() {
         let owned = |patterns: &[&str]| patterns.iter().map(ToString::to_string).collect();
         (options.options.focus, options.options.skip) = (owned(focus), owned(skip));
+        options.options.label_filter = labels.map(str::to_owned);
         let discovery = discover_or_reuse(&options).await.unwrap();
-        assert_eq!(discovery.cached, is_cached, "{focus:?}");
+        assert_eq!(discovery.cached, is_cached, "{focus:?} {labels:?}");
         if is_cached {
             let uncached =
                 DiscoverOptions { cache: dir.path().join(number.to_string()), ..options.clone() };
             let uncached = discover_or_reuse(&uncached).await.unwrap();
-            assert!(discovery.catalog == uncached.catalog, "{focus:?}");
+            assert!(discovery.catalog == uncached.catalog, "{focus:?} {labels:?}");
             let [discovery, uncached] = [discovery, uncached]
                 .map(|discovery| DryRun::parse(&report_of(&discovery)).unwrap().suite);
             assert_eq!(discovery, uncached);

@@ -155,21 +155,20 @@ fn a_known_suite_is_started_once_for_one_spec_with_a_new_filter() {
     let kubeconfig = format!("--kubeconfig={}", cluster.kubeconfig.display());
     let starts = scratch.path().join("starts");
     let record_starts = format!("--env=SHAPED_STARTS={}", starts.display());
-    let starts_for = |focus: &str| {
+    let starts_for = |filters: &[&str]| {
         let suite = ["run", "--plain", "--seed=1", &kubeconfig, "--suite", suite.to_str().unwrap()];
         let settings = ["--env=SHAPED_EXTRA=700", "--env=SHAPED_SCALE=1000", &record_starts];
-        let _ = scratch
-            .start(suite.iter().chain(&settings).chain(&["--focus", focus]))
-            .wait()
-            .expect(0);
+        let _ = scratch.start(suite.iter().chain(&settings).chain(filters)).wait().expect(0);
         let lines = fs::read_to_string(&starts).unwrap();
         fs::remove_file(&starts).unwrap();
         lines
     };
-    starts_for("Events API should delete a collection");
-    let lines = starts_for("should get a host IP");
+    starts_for(&["--focus=Events API should delete a collection"]);
+    let lines = starts_for(&["--focus=should get a host IP"]);
+    assert_eq!(lines.lines().count(), 1, "{lines}");
+    let lines = starts_for(&["--focus=should get a host IP", "--label-filter=!Serial"]);
     assert_eq!(lines.lines().count(), 1, "{lines}");
     // Go could read a class differently, so the suite has to confirm this selection.
-    let lines = starts_for("should get a host [I]P");
+    let lines = starts_for(&["--focus=should get a host [I]P"]);
     assert_eq!(lines.lines().count(), 2, "{lines}");
 }
