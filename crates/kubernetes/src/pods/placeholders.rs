@@ -4,6 +4,7 @@
 //! The pods are owned by a Job that runs nothing itself. At the Job's deadline, Kubernetes deletes it and its pods,
 //! even if `multibeam` was killed.
 
+use std::convert::identity;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -16,6 +17,7 @@ use tokio::time::sleep;
 
 use super::namespace::restricted_pod_spec;
 use super::objects::MANAGED_BY;
+use crate::SuiteMark;
 use crate::client::read::list_metadata;
 use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
 use crate::diagnosis::doctor::capacity::{ClusterActivity, PodAllowance};
@@ -33,6 +35,9 @@ const INSTANCE_LABEL: &str = "app.kubernetes.io/instance";
 
 /// After how many seconds Kubernetes deletes the pods. A spec needs them only when it starts.
 const LIFETIME_SECONDS: u64 = 90;
+
+/// The shortest grace period after which a pod stays listed until its containers have really ended.
+const EARLIER_PODS_GRACE_SECONDS: u32 = 1;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -90,6 +95,33 @@ impl PlaceholderPods {
         Ok(())
     }
 
+    /// Deletes the pods in the terminating namespaces that a label selects, if a process of `mark`'s run has created
+    /// those. Kubernetes would begin with that only after five seconds, and then grant each pod its grace period.
+    ///
+    /// # Errors
+    /// If the cluster refuses a request.
+    pub async fn delete_earlier_pods(
+        &self,
+        label: &str,
+        mark: &SuiteMark,
+    ) -> Result<(), ClusterError> {
+        let options = DeleteParams::default().grace_period(EARLIER_PODS_GRACE_SECONDS);
+        for namespace in self.terminating_namespaces(label).await? {
+            let mut managers = namespace.managed_fields().iter();
+            let is_own = managers.any(|entry| {
+                let writer = entry.manager.as_deref().and_then(SuiteMark::from_field_manager);
+                writer.is_some_and(|writer| writer.is_of_same_run(mark))
+            });
+            if is_own {
+                let pods = self.api::<Pod>(&namespace.name_any());
+                let all = ListParams::default();
+                let deletion = pods.delete_collection(&options, &all);
+                self.cluster.connection.with_error_context("delete pods", deletion).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Waits until the terminating namespaces that a label selects have no more pods. Has no timeout, so the caller must
     /// apply one.
     ///
@@ -99,25 +131,22 @@ impl PlaceholderPods {
         &self,
         label: &str,
     ) -> Result<(), ClusterError> {
-        let (cluster, test_namespaces) = (&self.cluster, ListParams::default().labels(label));
-        let name_if_terminating = |namespace: Namespace| {
-            namespace.metadata.deletion_timestamp.and(namespace.metadata.name)
-        };
-        let namespaces = list_mapped(
-            cluster,
-            "namespaces",
-            &Api::all(self.client()),
-            test_namespaces,
-            name_if_terminating,
-        )
-        .await?;
-        for namespace in namespaces.into_iter().flatten() {
-            let pods = self.api::<Pod>(&namespace);
-            while !list_metadata(cluster, "pods", &pods).await?.is_empty() {
+        for namespace in self.terminating_namespaces(label).await? {
+            let pods = self.api::<Pod>(&namespace.name_any());
+            while !list_metadata(&self.cluster, "pods", &pods).await?.is_empty() {
                 sleep(POLL_INTERVAL).await;
             }
         }
         Ok(())
+    }
+
+    async fn terminating_namespaces(&self, label: &str) -> Result<Vec<Namespace>, ClusterError> {
+        let api = Api::<Namespace>::all(self.client());
+        let selection = ListParams::default().labels(label);
+        let mut namespaces =
+            list_mapped(&self.cluster, "namespaces", &api, selection, identity).await?;
+        namespaces.retain(|namespace| namespace.metadata.deletion_timestamp.is_some());
+        Ok(namespaces)
     }
 
     /// Deletes the pods and their Job. If that fails, Kubernetes does it at the deadline.

@@ -199,6 +199,12 @@ impl ClusterObserver {
         Some(ProbeNeed { scope, is_repeat_due })
     }
 
+    /// Whether the evidence of a failure is still being collected.
+    pub(super) fn is_collecting(&mut self) -> bool {
+        while self.collection_tasks.try_join_next().is_some() {}
+        !self.collection_tasks.is_empty()
+    }
+
     /// Waits for pending evidence, and uploads the cluster-wide evidence if it has changed.
     pub(super) async fn finish(mut self) {
         let context = Arc::clone(&self.context);

@@ -1,5 +1,6 @@
 //! `--skip-idle-waits`, with a suite that has the names of Kubernetes' specs, and a fake API server.
 
+use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -84,6 +85,51 @@ fn slow_specs_wait_for_placeholders_and_earlier_pods_and_the_run_is_not_certifia
     let plan = multibeam(&scratch, &cluster, &["plan", FOCUS]).expect(0).stdout;
     assert!(plan.contains("2 specs from the built-in table"), "{plan}");
     assert!(plan.contains("(1m50s less), but not certifiable"), "{plan}");
+}
+
+#[test]
+fn slow_only_the_doomed_pods_of_this_run_are_deleted_before_a_spec() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let cluster = lab.cluster("west");
+    cluster.server.on(|request, objects| {
+        let pods = objects.all.iter_mut().filter(|(path, _)| path.starts_with(PODS));
+        pods.for_each(|(_, pod)| pod["status"] = json!({"phase": "Running"}));
+        let list = json!({"metadata": {}, "items": []});
+        (request.method == "DELETE" && request.path.ends_with("/pods"))
+            .then(|| Reply::json(200, &list))
+    });
+    let gate = format!("--env=SHAPED_GATE={}", scratch.path().join("gate").display());
+    let run = start(&scratch, &cluster, &["run", "--json", "--no-probe", FOCUS, FLAG, &gate]);
+    run.wait_for_text("spec-started");
+    let id = fs::read_dir(scratch.path().join("results")).unwrap().flatten();
+    let id = id.map(|entry| entry.file_name().into_string().unwrap().replace('-', "")).min();
+    let id = id.unwrap();
+    let own = format!("e2e.test.mb-{}-s0-1-0", &id[id.len() - 12..]);
+    for (name, manager, is_terminating) in [
+        ("own", own.as_str(), true),
+        ("kept", own.as_str(), false),
+        ("other-run", "e2e.test.mb-000000000000-s0-1-0", true),
+        ("plain-ginkgo", "e2e.test", true),
+    ] {
+        let mut metadata =
+            json!({"labels": {"e2e-framework": "a"}, "managedFields": [{"manager": manager}]});
+        if is_terminating {
+            metadata["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
+        }
+        let path = format!("/api/v1/namespaces/{name}");
+        cluster.server.objects(|objects| objects.put(&path, json!({"metadata": metadata})));
+    }
+    scratch.open_gate();
+    let _ = run.wait().expect(0);
+
+    let log = cluster.server.log();
+    let deletions: BTreeSet<_> = log
+        .iter()
+        .filter(|request| request.method == "DELETE" && request.path.ends_with("/pods"))
+        .filter(|request| request.path != PODS)
+        .map(|request| (request.path.as_str(), request.body["gracePeriodSeconds"].as_u64()))
+        .collect();
+    assert_eq!(deletions, BTreeSet::from([("/api/v1/namespaces/own/pods", Some(1))]));
 }
 
 #[test]

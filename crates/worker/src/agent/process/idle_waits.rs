@@ -3,7 +3,8 @@
 //!
 //! The process is paused before such a spec, by withholding the answer to its request. It continues once the
 //! placeholder pods are running and the pods of earlier specs are deleted. The second condition matters because the
-//! skipped minute would have given those pods time to terminate. The placeholders are removed after the spec.
+//! skipped minute would have given those pods time to terminate. Their namespaces are already being deleted, so the
+//! worker deletes them at once, unless it still needs their logs. The placeholders are removed after the spec.
 //!
 //! Its first serial spec also waits for the pods of the spec that may have run beside the parallel ones.
 
@@ -11,14 +12,15 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use multibeam_ginkgo::protocol::Answer;
-use multibeam_kubernetes::ClusterError;
 use multibeam_kubernetes::pods::placeholders::PlaceholderPods;
+use multibeam_kubernetes::{ClusterError, SuiteMark};
 use multibeam_model::idle_waits::{IDLE_WAIT_TIME, OVERLAPPING_SPEC, are_skipped, has_idle_wait};
 use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
 use super::{ProcessSupervisor, TaskOutcome};
+use crate::agent::evidence::ClusterObserver;
 use crate::agent::probe::ProbeJob;
 use crate::driver::{Driver, Output, Ticket};
 
@@ -113,7 +115,15 @@ impl ProcessSupervisor {
         }
         out.remove(index);
         let placeholders = skipper.placeholders.insert(PlaceholderPods::new(&job.cluster)).clone();
+        let needs_logs = self.context.observer.as_mut().is_some_and(ClusterObserver::is_collecting);
+        let mark = SuiteMark::of_process(&self.context.run, self.context.process);
         let task = self.cancellable_tasks.spawn_boxed(async move {
+            if let Some(mark) = mark
+                && !needs_logs
+                && let Err(error) = placeholders.delete_earlier_pods(TEST_NAMESPACES, &mark).await
+            {
+                tracing::debug!(%error, "the pods of earlier specs are left to Kubernetes");
+            }
             if let Err(error) = start_placeholders(&job, &placeholders).await {
                 // Remove the pods. If they started late, they would end the spec's wait before the pods of earlier
                 // specs are deleted.
