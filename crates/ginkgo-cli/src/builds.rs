@@ -1,17 +1,18 @@
 //! Compiles test packages with `go test -c`: in the background during a run, or for `ginkgo build`.
 
+mod batch;
+
 use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures::{StreamExt as _, stream};
+use futures::future::join_all;
 use multibeam_support::error::Error;
 use tokio::process::Command;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 
+use self::batch::BatchCommand;
 use crate::binary::entrypoint_stamp_flag;
 use crate::context::GinkgoCliContext;
 use crate::flags::{CommandLine, FlagPurpose};
@@ -37,63 +38,139 @@ pub(crate) struct BackgroundBuilds {
     interrupts: watch::Receiver<u32>,
     /// The output path for each package that needs a build, and whether that file already existed.
     outputs: BTreeMap<usize, (PathBuf, bool)>,
-    /// Once this is set, no further build starts.
-    is_stopped: Arc<AtomicBool>,
+    /// Once this is set, no further build starts, and batches are killed.
+    is_stopped: watch::Sender<bool>,
     /// Dropping this kills the builds.
     task: JoinSet<()>,
 }
 
+/// A package that has to be compiled.
+struct Build {
+    package: Package,
+    /// The output path.
+    binary: PathBuf,
+    /// Whether there was already a file at that path.
+    binary_existed: bool,
+    /// The command that compiles this package alone.
+    go: Command,
+}
+
+impl Build {
+    fn new(
+        package: &Package,
+        binary: PathBuf,
+        command_line: &CommandLine,
+        working_dir: &Path,
+    ) -> Self {
+        let go = compile_command(package, command_line, working_dir, &binary);
+        Self { package: package.clone(), binary_existed: binary.exists(), binary, go }
+    }
+}
+
+/// What all builds of a command share.
+struct Compilers {
+    /// A permit for each `go` that may run.
+    slots: Semaphore,
+    is_stopped: watch::Receiver<bool>,
+    /// Sending fails if the command was interrupted and has dropped the receiver.
+    results: mpsc::UnboundedSender<(usize, BuildOutcome)>,
+}
+
+impl Compilers {
+    async fn build_alone(&self, Build { package, binary, go, .. }: Build) {
+        let _slot = self.slots.acquire().await;
+        if !*self.is_stopped.borrow() {
+            let _ = self.results.send((package.number, compile(go, &package.name, binary).await));
+        }
+    }
+
+    /// Builds packages with the command of their batch, or else alone.
+    async fn build_batch(&self, builds: Vec<Build>, command: Option<BatchCommand>) {
+        let mut output = None;
+        if let Some(command) = command {
+            let _slot = self.slots.acquire().await;
+            let mut is_stopped = self.is_stopped.clone();
+            tokio::select! {
+                biased;
+                _ = is_stopped.wait_for(|is_stopped| *is_stopped) => return,
+                compiled = command.run() => output = compiled,
+            }
+        }
+        let mut remaining = Vec::new();
+        for build in builds {
+            let outcome = match &mut output {
+                Some(output) => output.deliver(&build).await,
+                None => None,
+            };
+            match outcome {
+                Some(outcome) => drop(self.results.send((build.package.number, outcome))),
+                None => remaining.push(self.build_alone(build)),
+            }
+        }
+        join_all(remaining).await;
+    }
+}
+
 impl BackgroundBuilds {
-    /// Starts the builds. `binary_path` returns the output path for a package.
+    /// Starts the builds. `binary_path` returns the output path for a package. Without a `scratch_dir`, each
+    /// package is compiled alone.
     pub(crate) fn start(
         packages: &[Package],
         command_line: &CommandLine,
         working_dir: &Path,
+        scratch_dir: Option<&Path>,
         interrupts: watch::Receiver<u32>,
         binary_path: impl Fn(&Package) -> PathBuf,
     ) -> Self {
-        let (sender, results) = mpsc::unbounded_channel();
-        let (mut outcomes, mut builds) = (BTreeMap::new(), Vec::new());
+        let mut outcomes = BTreeMap::new();
         let mut outputs = BTreeMap::new();
-        let is_stopped = Arc::new(AtomicBool::new(false));
+        let mut builds = Vec::new();
         for package in packages {
             if let Some(binary) = &package.binary {
                 outcomes
                     .insert(package.number, BuildOutcome::Binary(binary.clone(), String::new()));
-                continue;
+            } else {
+                let build = Build::new(package, binary_path(package), command_line, working_dir);
+                outputs.insert(package.number, (build.binary.clone(), build.binary_existed));
+                builds.push(build);
             }
-            let (binary, sender, package) = (binary_path(package), sender.clone(), package.clone());
-            outputs.insert(package.number, (binary.clone(), binary.exists()));
-            let go = compile_command(&package, command_line, working_dir, &binary);
-            let is_stopped = Arc::clone(&is_stopped);
-            builds.push(async move {
-                if !is_stopped.load(Ordering::Relaxed) {
-                    // Sending fails if the command was interrupted and has dropped the receiver.
-                    let _ = sender.send((package.number, compile(go, &package.name, binary).await));
-                }
-            });
+        }
+        let mut builds = builds.into_iter();
+        let first = builds.next();
+        let mut batches = Vec::new();
+        for (number, batch) in batch::plan(builds, command_line).into_iter().enumerate() {
+            let directory = scratch_dir.map(|scratch| scratch.join(format!("batch-{number}")));
+            let command = directory.and_then(|directory| batch.command(command_line, directory));
+            batches.push((batch.builds, command));
         }
         let cpus = || std::thread::available_parallelism().map_or(1, NonZero::get);
-        let compilers =
+        let slots =
             command_line.numeric_flag("compilers").map_or_else(cpus, |count| count as usize);
+        let (sender, results) = mpsc::unbounded_channel();
+        let is_stopped = watch::Sender::new(false);
+        let compilers = Compilers {
+            slots: Semaphore::new(slots),
+            is_stopped: is_stopped.subscribe(),
+            results: sender,
+        };
         let mut task = JoinSet::new();
         task.spawn(async move {
-            let mut builds = builds.into_iter();
             // The first build runs alone, so that the others find their shared dependencies in Go's cache.
-            if let Some(first) = builds.next() {
-                first.await;
+            if let Some(first) = first {
+                compilers.build_alone(first).await;
             }
-            stream::iter(builds).buffer_unordered(compilers).collect().await
+            let build = |(builds, command)| compilers.build_batch(builds, command);
+            join_all(batches.into_iter().map(build)).await;
         });
         Self { outcomes, results, interrupts, outputs, is_stopped, task }
     }
 
     /// Stops building, and removes the binaries.
     ///
-    /// Like Ginkgo, this waits for running builds unless the user interrupts, because a killed `go` leaves temporary
+    /// Like Ginkgo, this waits for the running builds of single packages unless the user interrupts, because a killed `go` leaves temporary
     /// files behind, and its children may still write the binary.
     pub(crate) async fn clean_up(mut self) {
-        self.is_stopped.store(true, Ordering::Relaxed);
+        self.is_stopped.send_replace(true);
         tokio::select! {
             _ = self.task.join_next() => {}
             Ok(_) = self.interrupts.wait_for(|count| *count > 0) => {}
@@ -142,10 +219,12 @@ pub(crate) async fn run_build_subcommand(
             .into(),
     };
     let binary_path = |package: &Package| working_dir.join(display_path(package));
+    // No batches, because each binary gets a stamp of its own.
     let mut builds = BackgroundBuilds::start(
         &packages,
         command_line,
         working_dir,
+        None,
         context.interrupts.clone(),
         binary_path,
     );
@@ -200,8 +279,6 @@ fn compile_command(
 /// names the test function that calls `RunSpecs`. Passing `-ldflags` overrides any such flag in `GOFLAGS`, so the stamp
 /// is passed alone only if `GOFLAGS` has none.
 fn linker_flags(package: &Package, command_line: &CommandLine) -> Option<String> {
-    let strips_symbols =
-        !command_line.is_build && command_line.release.is_at_least(STRIPS_SYMBOLS_SINCE);
     let goflags_lacks_ldflags = || {
         let output = go_command()
             .into_std()
@@ -210,16 +287,20 @@ fn linker_flags(package: &Package, command_line: &CommandLine) -> Option<String>
             .output();
         output.is_ok_and(|output| !String::from_utf8_lossy(&output.stdout).contains("ldflags"))
     };
-    match (
-        command_line.flag_value("ldflags").or(strips_symbols.then_some("-w -s")),
-        package.entrypoint_test(),
-    ) {
+    match (base_linker_flags(command_line), package.entrypoint_test()) {
         (Some(flags), Some(test)) if flags.starts_with('-') => {
             Some(format!("{flags} {}", entrypoint_stamp_flag(&test)))
         }
         (None, Some(test)) if goflags_lacks_ldflags() => Some(entrypoint_stamp_flag(&test)),
         (flags, _) => flags.map(str::to_owned),
     }
+}
+
+/// The user's `-ldflags`, or those with which Ginkgo strips symbols.
+fn base_linker_flags(command_line: &CommandLine) -> Option<&str> {
+    let strips_symbols =
+        !command_line.is_build && command_line.release.is_at_least(STRIPS_SYMBOLS_SINCE);
+    command_line.flag_value("ldflags").or(strips_symbols.then_some("-w -s"))
 }
 
 async fn compile(mut go: Command, name: &str, binary: PathBuf) -> BuildOutcome {

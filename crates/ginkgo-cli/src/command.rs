@@ -133,6 +133,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
             &packages,
             command_line,
             self.files.working_dir,
+            Some(self.files.scratch_dir),
             interrupts,
             binary_path,
         );

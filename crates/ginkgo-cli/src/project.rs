@@ -1,5 +1,6 @@
 //! Reads the user's Go module, and delegates unsupported commands to the real `ginkgo` at that module's version.
 
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
@@ -51,10 +52,14 @@ impl GoModule {
     }
 }
 
+/// The program that the user wants in place of `go`.
+pub(crate) fn custom_go() -> Option<OsString> {
+    std::env::var_os("GINKGO_GOBINARY").filter(|program| !program.is_empty())
+}
+
 /// The `go` command, as Ginkgo finds it.
 pub(crate) fn go_command() -> Command {
-    let program = std::env::var_os("GINKGO_GOBINARY").filter(|program| !program.is_empty());
-    let mut go = Command::new(program.unwrap_or_else(|| "go".into()));
+    let mut go = Command::new(custom_go().unwrap_or_else(|| "go".into()));
     go.kill_on_drop(true);
     go
 }

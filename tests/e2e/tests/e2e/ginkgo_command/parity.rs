@@ -22,6 +22,41 @@ fn slow_the_binary_is_built_in_its_package_even_while_another_command_runs() {
     assert_eq!(module.run("find unit -name '*.test'").stdout, "");
 }
 
+/// Writes packages whose tests print their path, and a `go` that logs its builds.
+const MANY_PACKAGES: &str = r#"
+    for path in many/{a,api,api/v1,api/v2,b/v1,c,tagged}; do
+        mkdir -p $path
+        printf 'package p\nimport ("fmt"; "testing")\nfunc TestP(*testing.T) { fmt.Println("I am %s") }\n' $path >$path/p_test.go
+    done
+    sed -i '1i //go:build other\n' many/tagged/p_test.go; echo package p >many/tagged/p.go
+    printf '#!/bin/sh\n[ $1 != test ] || echo >>%s/builds\nexec %s "$@"\n' $PWD $(command -v go) >bin/go
+    chmod +x bin/go"#;
+
+#[test]
+fn slow_packages_are_compiled_in_batches_and_each_runs_its_own_binary() {
+    let module = Witness::new(suites::NEWEST);
+    let _ = module.run(MANY_PACKAGES).expect(0);
+    let names = |stdout: &str| {
+        let names = stdout.lines().filter_map(|line| line.strip_prefix("I am many/"));
+        names.collect::<Vec<_>>().join(" ")
+    };
+    let output = module.run("multibeam ginkgo -r --compilers=0 many").expect(0);
+    assert_eq!(names(&output.stdout), "a api api/v1 api/v2 b/v1 c");
+    assert!(output.stdout.contains("Skipping ./many/tagged (no test files)"), "{}", output.stdout);
+    // The first package, two batches, and the package without tests.
+    assert_eq!(module.run("wc -l <builds").stdout, "4\n");
+
+    // Go writes this binary, although its check fails.
+    let script = r#"sed -i 's/Println("I am/Printf("%d/' many/c/p_test.go; echo broken >>many/b/v1/p_test.go
+        GOFLAGS=-trimpath multibeam ginkgo -r --keep-going --no-color many"#;
+    let output = module.run(script).expect(1);
+    assert_eq!(names(&output.stdout), "a api api/v1 api/v2");
+    for failure in ["./many/b/v1 [Compilation failure]", "./many/c [Compilation failure]"] {
+        assert!(output.stdout.contains(failure), "{}", output.stdout);
+    }
+    assert_eq!(module.run("find many -name '*.test'").stdout, "");
+}
+
 #[test]
 fn slow_a_read_only_package_runs_and_finds_its_files() {
     let script = "chmod a-w unit; trap 'chmod u+w unit' EXIT
