@@ -50,6 +50,13 @@ pub mod progress {
     include!("gen/multibeam.progress.v1.rs");
 }
 
+/// The service for the test history of ended runs.
+#[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
+#[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
+pub mod grid {
+    include!("gen/multibeam.grid.v1.rs");
+}
+
 /// The service that says which clusters have workers.
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
 #[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]

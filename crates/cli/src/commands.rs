@@ -93,7 +93,7 @@ pub(crate) fn dispatch(cli: Cli) -> Result<Exit, CliError> {
         Command::Report(args) => runtime::run(log, report::run(args)),
         Command::Merge(args) => merge::run(args, color),
         Command::Compare(args) => compare::run(&args, color),
-        Command::Grid(args) => grid::run(&args, color),
+        Command::Grid(args) => runtime::run(log, grid::run(&args, color)),
         Command::Export(args) => export::run(&args),
         Command::Verify(args) => verify::run(&args, color),
         Command::Bundle(args) => bundle::run(&args, color),

@@ -2,6 +2,7 @@
 
 mod cache;
 mod grid_support;
+mod prepared;
 mod remote;
 mod report_links;
 
@@ -19,6 +20,7 @@ use crate::read::send_reader_warnings;
 pub use grid_support::read_known_failures_text;
 pub use grid_support::select_runs_named;
 pub use grid_support::{ensure_filter_matches, read_known_failures, warn_about_unused_notes};
+pub use prepared::PreparedColumns;
 pub use remote::{fetch_run, fetch_test_history};
 pub use report_links::ReportLinks;
 

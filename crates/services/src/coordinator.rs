@@ -23,6 +23,7 @@ use multibeam_runs::grpc::served::RunClient;
 use multibeam_runs::grpc::server::{host_name, listen, server_url, spawn_server};
 use multibeam_runs::grpc::{connect, roles};
 use multibeam_runs::last_runs::export_last_runs;
+use multibeam_runs::past::PreparedColumns;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
 
@@ -48,8 +49,9 @@ pub struct Settings {
 /// readiness check named `office` reports that it is waiting.
 ///
 /// The API is served twice: on the network, and in memory for clients in this process. When a run has ended, one
-/// such client retries its failed specs, and another exports its conclusion as metrics. `start_clients` starts the
-/// others, such as the web UI. It receives an in-memory connection, and the URL for external users.
+/// such client retries its failed specs, one exports its conclusion as metrics, and one prepares it for the test
+/// history. `start_clients` starts the others, such as the web UI. It receives an in-memory connection, and the URL for
+/// external users.
 ///
 /// # Errors
 /// When the coordinator cannot start, or fails while running.
@@ -94,7 +96,9 @@ pub async fn serve(
     let results = ResultsServer::new(ResultsProxy::new(aggregator, tasks.spawner()))
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let (connector, local_incoming) = memory::duplex();
-    let routes = coordinator_routes(service, files).add_service(results);
+    let columns = PreparedColumns::default();
+    let routes =
+        coordinator_routes(service, files).add_service(results).add_service(columns.server());
     let drained = || spawner.drain_signal().requested();
     let layers = (roles::deadlines(), roles::coordinator());
     let server = server::serve(memory::server(), layers, routes.clone(), local_incoming, drained());
@@ -108,6 +112,12 @@ pub async fn serve(
         loop {
             let ended_runs = metrics_hub.subscribe_to_run_ends().await;
             export_last_runs(&metrics_client, ended_runs, &last_runs).await;
+        }
+    });
+    let (columns_client, columns_hub) = (local_client(), hub.clone());
+    spawner.spawn_until_drain("test history", async move {
+        loop {
+            columns.keep_current(&columns_client, columns_hub.subscribe_to_run_ends().await).await;
         }
     });
     let retry_client = local_client();

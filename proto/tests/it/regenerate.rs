@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-const PROTOS: [&str; 10] = [
+const PROTOS: [&str; 11] = [
     "multibeam/aggregator/v1/aggregator.proto",
     "multibeam/aggregator/v1/raft.proto",
     "multibeam/backups/v1/backups.proto",
@@ -11,6 +11,7 @@ const PROTOS: [&str; 10] = [
     "multibeam/coordinator/v1/coordinator.proto",
     "multibeam/coordinator/v1/files.proto",
     "multibeam/coordinator/v1/link.proto",
+    "multibeam/grid/v1/grid.proto",
     "multibeam/progress/v1/progress.proto",
     "multibeam/reports/v1/reports.proto",
     "multibeam/workers/v1/workers.proto",
@@ -42,6 +43,7 @@ fn generated_code_is_current() {
             "multibeam.backups.v1.rs",
             "multibeam.control.v1.rs",
             "multibeam.coordinator.v1.rs",
+            "multibeam.grid.v1.rs",
             "multibeam.progress.v1.rs",
             "multibeam.reports.v1.rs",
             "multibeam.workers.v1.rs"

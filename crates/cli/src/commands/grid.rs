@@ -7,12 +7,11 @@ use multibeam_grid::{Column, GateReport, Grid, GridQuery, Results, TrendThreshol
 use multibeam_runs::grpc::connect;
 use multibeam_runs::grpc::served::RunClient;
 use multibeam_runs::past;
-use multibeam_support::blocking::block_on;
 use multibeam_support::cache;
 use multibeam_support::files::write_file;
 
 use crate::args::{ColorChoice, GridArgs};
-use crate::error::{CliError, Exit, OrExitStatus as _};
+use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::terminal::{now, print, print_text, print_verbatim, stdout_style, terminal_width};
 use crate::view::grid as view;
@@ -20,9 +19,9 @@ use crate::view::job_summary::append_job_summary;
 
 /// Shows the test history and recent changes. With `--gate`, the exit status reports regressions and inconclusive
 /// results.
-pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError> {
+pub(super) async fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let known_failures = past::read_known_failures(args.notes.as_deref())?;
-    let mut results = read_results(args)?;
+    let mut results = read_results(args).await?;
     if let Some(name) = &args.run_name {
         past::select_runs_named(&mut results, name)?;
     }
@@ -83,7 +82,7 @@ pub(super) fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, CliError>
 }
 
 /// Reads the results in the given paths, or else from the coordinator or the results directory.
-fn read_results(args: &GridArgs) -> Result<Results, CliError> {
+async fn read_results(args: &GridArgs) -> Result<Results, CliError> {
     let (location, cache) = (&args.location, cache::directory(&stderr_notices()));
     if !args.paths.is_empty() {
         return Ok(past::read_test_history(&args.paths, &cache, &stderr_notices())?);
@@ -95,17 +94,9 @@ fn read_results(args: &GridArgs) -> Result<Results, CliError> {
             &stderr_notices(),
         )?);
     };
-    let fetch_history = async {
-        let channel =
-            connect::coordinators(urls, &(&location.tls).into(), &stderr_notices()).await?;
-        past::fetch_test_history(
-            &RunClient::from_endpoints(channel, String::new()),
-            &cache,
-            &stderr_notices(),
-        )
-        .await
-    };
-    let results = block_on(fetch_history).or_exit_status(Exit::ENVIRONMENT)??;
+    let channel = connect::coordinators(urls, &(&location.tls).into(), &stderr_notices()).await?;
+    let client = RunClient::from_endpoints(channel, String::new());
+    let results = past::fetch_test_history(&client, &cache, &stderr_notices()).await?;
     if results.is_empty() {
         return Err(CliError::input("this coordinator has no run"));
     }

@@ -23,6 +23,7 @@ pub fn coordinator() -> RequireRole {
     rules = rules.allow(PUT_FILE, &[Role::Worker]).allow(GET_FILES, &[Role::User]);
     rules = rules.allow(PROGRESS, &[Role::Worker]).allow(format!("{PROGRESS}/Ask"), &[Role::User]);
     rules = rules.allow("/multibeam.workers.v1.Workers", &[Role::User]);
+    rules = rules.allow("/multibeam.grid.v1.Grid", &[Role::User]);
     for call in ["Work", "UploadCatalog", "Tell"] {
         rules = rules.allow(format!("{COORDINATOR}/{call}"), &[Role::Worker]);
     }

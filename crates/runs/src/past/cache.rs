@@ -5,13 +5,15 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_grid::stored::ResultsCache;
+use multibeam_proto::aggregator::v1::RunRow;
+use multibeam_proto::grid::EndedRun;
 use multibeam_support::files::write_creating_dirs;
 use sha2::{Digest as _, Sha256};
 
 /// A cache with a different version is discarded, because that build may have parsed files differently. Development
 /// builds all have the same package version, so increment the final number whenever a change makes the same result
 /// files produce different grid data.
-const CACHE_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 12");
+pub(super) const CACHE_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 12");
 
 /// The path of the cache file for these directories, or this ledger.
 pub(super) fn file_path(
@@ -24,6 +26,17 @@ pub(super) fn file_path(
         digest.update([0]);
     }
     cache_dir.join("grid").join(hex::encode(&digest.finalize()[..8]))
+}
+
+/// A run and its end, if it has ended. A run that is resumed, or that an older copy of the ledger runs again, ends at
+/// another time.
+pub(super) fn ended_run(row: &RunRow) -> Option<EndedRun> {
+    Some(EndedRun { run: row.run.clone(), ended_ns: row.ended_ns? })
+}
+
+/// The key of a run in the cache of its ledger.
+pub(super) fn run_key(ended: &EndedRun) -> String {
+    format!("{} {}", ended.run, ended.ended_ns)
 }
 
 /// Reads a cache file. The cache is empty if the file is missing or damaged.

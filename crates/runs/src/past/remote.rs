@@ -6,11 +6,11 @@ use multibeam_grid::stored::ResultsCache;
 use multibeam_grid::{ColumnCopier, Results};
 use multibeam_reader::own::TargetReport;
 use multibeam_rt::position::Position;
-use multibeam_run_format::TargetJson;
+use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_support::files::private_temp_dir;
 
-use multibeam_proto::aggregator::v1::RunRow;
 use multibeam_proto::coordinator::v1::ListRunsRequest;
+use multibeam_proto::grid::EndedRun;
 use multibeam_reader::{IncompleteReason, Run, TargetRunStatus, own, recorded};
 use multibeam_run_format::triage::Triage;
 use multibeam_support::error::Error;
@@ -19,6 +19,7 @@ use multibeam_text::count;
 use tonic::Code;
 
 use super::cache;
+use super::prepared::FetchedColumns;
 use crate::fetch;
 use crate::fetch::FetchError;
 use crate::files::fetch_findings;
@@ -27,7 +28,8 @@ use crate::read::send_reader_warnings;
 use crate::request::RunRequest;
 use crate::triage::classify::may_mask_test_main_failure;
 
-/// Reads all runs of a coordinator. Finished runs are fetched once, and then read from the cache directory.
+/// Reads all runs of a coordinator. Finished runs are fetched once, and then read from the cache directory. Their files
+/// are read only if the coordinator has not [prepared](super::PreparedColumns) them.
 ///
 /// # Errors
 /// When a request to the coordinator fails.
@@ -44,16 +46,23 @@ pub async fn fetch_test_history(
     let mut column_copier = ColumnCopier::new(&old_cache.results);
     let mut new_cache = ResultsCache::default();
     let mut cache_is_current = true;
-    // A run that is resumed, or that an older copy of the ledger runs again, ends at another time.
-    let key_of = |row: &RunRow| row.ended_ns.map(|ended| format!("{} {ended}", row.run));
-    let find_cached = |row| old_cache.find_run(&key_of(row)?);
-    let missing = rows.iter().filter(|row| find_cached(row).is_none()).count();
-    let _step = notices.slow_step(&format!("fetching {}", count(missing, "run")));
+    let missing: Vec<EndedRun> = rows
+        .iter()
+        .filter_map(cache::ended_run)
+        .filter(|ended| old_cache.find_run(&cache::run_key(ended)).is_none())
+        .collect();
+    let unfinished = rows.iter().filter(|row| row.ended_ns.is_none()).count();
+    let _step =
+        notices.slow_step(&format!("fetching {}", count(missing.len() + unfinished, "run")));
+    let mut prepared = FetchedColumns::fetch(client, missing, notices).await;
     for row in &rows {
         let first_column = new_cache.results.len();
-        let mut key = key_of(row);
-        if let Some(columns) = find_cached(row) {
+        let mut key = cache::ended_run(row).map(|ended| cache::run_key(&ended));
+        if let Some(columns) = key.as_ref().and_then(|key| old_cache.find_run(key)) {
             column_copier.copy(columns, &mut new_cache.results);
+        } else if let Some(results) = prepared.take(&row.run) {
+            ColumnCopier::new(&results).copy(0..results.len(), &mut new_cache.results);
+            cache_is_current = false;
         } else {
             let scratch = private_temp_dir(cache_dir)?;
             let fetched = fetch_run(&client.with_run(row.run.clone()), scratch.path()).await;
@@ -87,15 +96,24 @@ pub async fn fetch_run(
     scratch: &Path,
 ) -> Result<(Run, Option<Error>), FetchError> {
     let summary = fetch::fetch_summary(&client.results, &client.run).await?;
+    fetch_run_with_summary(client, &summary, scratch).await
+}
+
+/// Like [`fetch_run`], for a caller that has the summary.
+pub(super) async fn fetch_run_with_summary(
+    client: &RunClient,
+    summary: &RunJson,
+    scratch: &Path,
+) -> Result<(Run, Option<Error>), FetchError> {
     let has_ended = |target: &TargetJson| {
         !summary.is_repeated() && target.suite.is_some() && target.verdict.is_some()
     };
-    let reports = fetch::fetch_reports(&client.results, &summary, has_ended).await?;
+    let reports = fetch::fetch_reports(&client.results, summary, has_ended).await?;
     let failing = Vec::from_iter(
         reports.iter().map(|report| report.as_ref().is_ok_and(TargetReport::has_failure)),
     );
-    let findings = fetch_findings(client, &summary, &failing, scratch).await;
-    let mut run = own::assemble(&summary, reports, scratch, scratch);
+    let findings = fetch_findings(client, summary, &failing, scratch).await;
+    let mut run = own::assemble(summary, reports, scratch, scratch);
     let expected = match RunRequest::fetch(client).await {
         Ok(request) => request.and_then(|request| request.expected_results()),
         Err(error) => {
@@ -109,12 +127,12 @@ pub async fn fetch_run(
         let unchecked = summary
             .targets
             .iter()
-            .filter(|target| may_mask_test_main_failure(&summary, target, true));
+            .filter(|target| may_mask_test_main_failure(summary, target, true));
         let test_main_unchecked = unchecked.map(|target| target.name.clone()).collect();
         recorded::apply_metadata(
             &mut run,
             &expected,
-            &summary,
+            summary,
             Triage { test_main_unchecked, ..Triage::default() },
         );
     }

@@ -3,8 +3,8 @@
 use std::io::Write as _;
 
 use multibeam_e2e::{
-    Outcome, Program, Results, RunFile, Scratch, assert_plain_zoo, assert_rendered_as_by_ginkgo,
-    assert_same, suites, trace, wait_for, zoo,
+    Outcome, Program, ProgramOutput, Results, RunFile, Scratch, assert_plain_zoo,
+    assert_rendered_as_by_ginkgo, assert_same, suites, trace, wait_for, zoo,
 };
 use multibeam_fixtures::ClosedPort;
 use nix::sys::signal::Signal;
@@ -139,6 +139,37 @@ fn slow_failures_are_rerun_on_the_same_system() {
     assert_eq!(rerun.summary()["rerunOf"], run.as_str());
     assert_eq!(rerun.target("t")["specs"]["selected"], first.len());
     assert_same("failures", first, failures(&rerun));
+}
+
+#[test]
+fn slow_the_first_gate_gets_from_the_coordinator_what_the_files_have() {
+    let scratch = Scratch::new();
+    let mut system = System::start(&scratch);
+    for skip in ["panics", "no such spec"] {
+        let file = zoo(VERSION).set(&["suite", "focus"], json!(["States"]));
+        let run = system.submit(file.set(&["suite", "skip"], json!([skip])).target("t", &["a"]));
+        system.finish(&run, 1);
+    }
+    let json = |output: ProgramOutput, status| -> serde_json::Value {
+        serde_json::from_str(&output.expect(status).stdout).unwrap()
+    };
+    let tests = |output| json(output, 0)["targets"][0]["tests"].take();
+    // Most specs have failed, so the gate calls the runs inconclusive.
+    let gate_of_files = json(scratch.run(["grid", "--gate", "--json", "fetched"]), 2);
+    let tests_of_files = tests(scratch.run(["grid", "--json", "fetched"]));
+    assert!(tests_of_files.as_array().is_some_and(|tests| tests.len() > 9), "{tests_of_files}");
+    let assert_same_history = |system: &System<'_>| {
+        let first_gate = wait_for("both runs to be prepared", || {
+            let _ = std::fs::remove_dir_all(scratch.path().join("cache/multibeam/grid"));
+            let output = system.run(&["grid", "--gate", "--json", "--log=multibeam_runs=debug"]);
+            output.stderr.contains("got the prepared test history runs=2").then_some(output)
+        });
+        assert_eq!(json(first_gate, 2), gate_of_files);
+        assert_eq!(tests(system.run(&["grid", "--json"])), tests_of_files);
+    };
+    assert_same_history(&system);
+    system.replace_coordinator();
+    assert_same_history(&system);
 }
 
 #[test]
