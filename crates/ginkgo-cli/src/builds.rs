@@ -7,6 +7,7 @@ use std::num::NonZero;
 use std::path::{Path, PathBuf};
 
 use futures::future::join_all;
+use futures::{StreamExt as _, stream};
 use multibeam_support::error::Error;
 use tokio::process::Command;
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -18,7 +19,7 @@ use crate::context::GinkgoCliContext;
 use crate::flags::{CommandLine, FlagPurpose};
 use crate::packages;
 use crate::packages::{Package, relative_path};
-use crate::project::go_command;
+use crate::project::{go_command, go_flags};
 use crate::release::{PRINTS_BUILT_PATH_SINCE, STRIPS_SYMBOLS_SINCE};
 
 #[derive(Clone, Debug)]
@@ -107,6 +108,7 @@ impl Compilers {
                 None => remaining.push(self.build_alone(build)),
             }
         }
+        drop(output);
         join_all(remaining).await;
     }
 }
@@ -137,10 +139,11 @@ impl BackgroundBuilds {
         }
         let mut builds = builds.into_iter();
         let first = builds.next();
+        let scratch_dir =
+            scratch_dir.filter(|_| builds.len() > 1 && batch::is_allowed(command_line));
         let mut batches = Vec::new();
-        for (number, batch) in batch::plan(builds, command_line).into_iter().enumerate() {
-            let directory = scratch_dir.map(|scratch| scratch.join(format!("batch-{number}")));
-            let command = directory.and_then(|directory| batch.command(command_line, directory));
+        for batch in batch::plan(builds, scratch_dir.is_some()) {
+            let command = scratch_dir.and_then(|directory| batch.command(command_line, directory));
             batches.push((batch.builds, command));
         }
         let cpus = || std::thread::available_parallelism().map_or(1, NonZero::get);
@@ -160,7 +163,8 @@ impl BackgroundBuilds {
                 compilers.build_alone(first).await;
             }
             let build = |(builds, command)| compilers.build_batch(builds, command);
-            join_all(batches.into_iter().map(build)).await;
+            // Later batches do not queue for a slot yet, so that they do not overtake what is left of earlier ones.
+            stream::iter(batches).map(build).buffer_unordered(slots).collect::<()>().await;
         });
         Self { outcomes, results, interrupts, outputs, is_stopped, task }
     }
@@ -279,14 +283,8 @@ fn compile_command(
 /// names the test function that calls `RunSpecs`. Passing `-ldflags` overrides any such flag in `GOFLAGS`, so the stamp
 /// is passed alone only if `GOFLAGS` has none.
 fn linker_flags(package: &Package, command_line: &CommandLine) -> Option<String> {
-    let goflags_lacks_ldflags = || {
-        let output = go_command()
-            .into_std()
-            .args(["env", "GOFLAGS"])
-            .current_dir(&package.directory)
-            .output();
-        output.is_ok_and(|output| !String::from_utf8_lossy(&output.stdout).contains("ldflags"))
-    };
+    let goflags_lacks_ldflags =
+        || go_flags(&package.directory).is_some_and(|flags| !flags.contains("ldflags"));
     match (base_linker_flags(command_line), package.entrypoint_test()) {
         (Some(flags), Some(test)) if flags.starts_with('-') => {
             Some(format!("{flags} {}", entrypoint_stamp_flag(&test)))

@@ -64,6 +64,12 @@ pub(crate) fn go_command() -> Command {
     go
 }
 
+/// Go's setting `GOFLAGS` in a directory. `None` if Go cannot be started.
+pub(crate) fn go_flags(directory: &Path) -> Option<String> {
+    let output = go_command().into_std().args(["env", "GOFLAGS"]).current_dir(directory).output();
+    Some(String::from_utf8_lossy(&output.ok()?.stdout).into_owned())
+}
+
 /// Runs a command line with the `ginkgo` of the module that contains `directory`. `feature` is the subcommand or flag
 /// that needs it.
 pub(crate) async fn delegate_to_ginkgo(

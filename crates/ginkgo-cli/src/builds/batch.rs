@@ -4,12 +4,13 @@
 
 use std::path::{Path, PathBuf};
 
+use tempfile::TempDir;
 use tokio::process::Command;
 
 use super::{Build, BuildOutcome, base_linker_flags};
 use crate::flags::{CommandLine, FlagPurpose};
 use crate::packages::relative_path;
-use crate::project::{custom_go, go_command};
+use crate::project::{custom_go, go_command, go_flags};
 
 /// The size of the first batch, and the factor by which batches grow. Early suites run while later ones are compiled.
 const GROWTH: usize = 4;
@@ -18,7 +19,7 @@ const GROWTH: usize = 4;
 const MAX_PACKAGES: usize = 64;
 
 /// The build flags that mean the same in every directory, and for any set of packages.
-const SHARED_FLAGS: [&str; 12] = [
+const SHARED_FLAGS: [&str; 11] = [
     "race",
     "msan",
     "asan",
@@ -30,7 +31,6 @@ const SHARED_FLAGS: [&str; 12] = [
     "modcacherw",
     "trimpath",
     "buildvcs",
-    "ldflags",
 ];
 
 /// Packages that are compiled together.
@@ -42,8 +42,7 @@ pub(super) struct Batch {
 }
 
 /// Divides builds into batches, in the order in which they are needed.
-pub(super) fn plan(builds: impl Iterator<Item = Build>, command_line: &CommandLine) -> Vec<Batch> {
-    let is_allowed = allows_batches(command_line);
+pub(super) fn plan(builds: impl Iterator<Item = Build>, is_allowed: bool) -> Vec<Batch> {
     let mut batches: Vec<Batch> = Vec::new();
     for build in builds {
         let module = batchable_module(&build).filter(|_| is_allowed);
@@ -66,19 +65,28 @@ pub(super) fn plan(builds: impl Iterator<Item = Build>, command_line: &CommandLi
     batches
 }
 
-/// Whether the flags permit batches. A `go` of the user's own may know nothing of them.
-fn allows_batches(command_line: &CommandLine) -> bool {
-    let is_shared = |flag: &String| {
-        let name = flag.split_once('=').map_or(flag.as_str(), |(name, _)| name);
-        SHARED_FLAGS.contains(&name)
+/// Whether this command may use batches. A `go` of the user's own may know nothing of them.
+pub(super) fn is_allowed(command_line: &CommandLine) -> bool {
+    let is_turned_off = std::env::var("GINKGO_COMPILE_BATCH").is_ok_and(|value| value == "0");
+    if is_turned_off || custom_go().is_some() {
+        return false;
+    }
+    let Some(go_flags) = go_flags(Path::new(".")) else { return false };
+    has_only_shared_flags(command_line, &go_flags)
+}
+
+fn has_only_shared_flags(command_line: &CommandLine, go_flags: &str) -> bool {
+    let is_shared = |flag: &str| {
+        let (name, value) = flag.split_once('=').unwrap_or((flag, ""));
+        match name.trim_start_matches('-') {
+            // Without a dash, the value starts with a pattern of packages. An external linker may get relative paths.
+            "ldflags" => value.starts_with('-') && !value.contains("-extld"),
+            name => SHARED_FLAGS.contains(&name),
+        }
     };
-    // A value that starts with a pattern selects packages, maybe by their path from the current directory.
-    let has_linker_pattern =
-        command_line.flag_value("ldflags").is_some_and(|flags| !flags.starts_with('-'));
-    custom_go().is_none()
-        && !has_linker_pattern
-        && !command_line.has_flag("coverpkg")
-        && command_line.forwarded_args(FlagPurpose::Build, "").iter().all(is_shared)
+    let given = command_line.forwarded_args(FlagPurpose::Build, "--");
+    let mut flags = given.iter().map(String::as_str).chain(go_flags.split_whitespace());
+    !command_line.has_flag("coverpkg") && flags.all(is_shared)
 }
 
 /// The module in which a package can be part of a batch. The name of its binary must follow from its directory and not
@@ -111,17 +119,21 @@ fn go_binary_name(directory: &Path) -> String {
 }
 
 impl Batch {
-    /// The command that compiles the batch into `directory`. `None` for a single package.
+    /// The command that compiles the batch into a directory below `scratch_dir`. `None` for a single package.
     pub(super) fn command(
         &self,
         command_line: &CommandLine,
-        directory: PathBuf,
+        scratch_dir: &Path,
     ) -> Option<BatchCommand> {
         let module = self.module.as_ref().filter(|_| self.builds.len() > 1)?;
+        let directory = tempfile::tempdir_in(scratch_dir).ok()?;
         let mut go = go_command();
-        // A killed `go` does not remove its temporary files.
-        go.current_dir(module).env("PWD", module).env("GOTMPDIR", &directory);
-        go.args(["test", "-c", "-o"]).arg(directory.join(""));
+        go.current_dir(module).env("PWD", module);
+        if std::env::var_os("GOTMPDIR").is_none() {
+            // A killed `go` does not remove its temporary files.
+            go.env("GOTMPDIR", directory.path());
+        }
+        go.args(["test", "-c", "-o"]).arg(directory.path().join(""));
         let mut flags = command_line.forwarded_args(FlagPurpose::Build, "--");
         flags.retain(|flag| !flag.starts_with("--ldflags="));
         flags.extend(base_linker_flags(command_line).map(|flags| format!("--ldflags={flags}")));
@@ -137,12 +149,12 @@ impl Batch {
 pub(super) struct BatchCommand {
     go: Command,
     /// Where it writes the binaries.
-    directory: PathBuf,
+    directory: TempDir,
 }
 
 /// What a batch has compiled.
 pub(super) struct BatchOutput {
-    directory: PathBuf,
+    directory: TempDir,
     /// The messages of the compiler. The first package gets them all.
     messages: String,
 }
@@ -150,7 +162,6 @@ pub(super) struct BatchOutput {
 impl BatchCommand {
     /// `None` if it fails. Then no binary can be trusted, because Go also writes those that its checks object to.
     pub(super) async fn run(mut self) -> Option<BatchOutput> {
-        std::fs::create_dir_all(&self.directory).ok()?;
         let output = self.go.output().await.ok().filter(|output| output.status.success())?;
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         let lines = text.split_inclusive('\n').filter(|line| !line.contains("[no test files]"));
@@ -163,7 +174,9 @@ impl BatchOutput {
     pub(super) async fn deliver(&mut self, build: &Build) -> Option<BuildOutcome> {
         // If this process copied it, a child that it starts meanwhile could hold it open, and it could not be executed.
         let mut mover = Command::new("mv");
-        mover.arg(self.directory.join(go_binary_name(&build.package.directory))).arg(&build.binary);
+        mover
+            .arg(self.directory.path().join(go_binary_name(&build.package.directory)))
+            .arg(&build.binary);
         mover.kill_on_drop(true).output().await.ok().filter(|output| output.status.success())?;
         Some(BuildOutcome::Binary(build.binary.clone(), std::mem::take(&mut self.messages)))
     }
@@ -174,16 +187,15 @@ mod tests {
     use super::*;
     use crate::packages;
 
-    /// The packages of each batch for a command line, in a project with these files.
-    fn batches(files: &[String], line: &str) -> Vec<String> {
+    /// The packages of each batch, in a project with these files.
+    fn batches(files: &[String]) -> Vec<String> {
         let project = tempfile::tempdir().unwrap();
         for file in files {
             let path = project.path().join(file);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, "").unwrap();
         }
-        let args: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        let command_line = CommandLine::parse(&args).unwrap();
+        let command_line = CommandLine::parse(&["-r".to_owned()]).unwrap();
         let builds = packages::find(&command_line, project.path()).unwrap().into_iter();
         let builds = builds.map(|package| {
             let binary = package.directory.join(format!("{}.test", package.name));
@@ -193,7 +205,7 @@ mod tests {
             let paths = batch.builds.iter().map(|build| build.package.display_path.as_str());
             paths.collect::<Vec<_>>().join(" ")
         };
-        plan(builds, &command_line).into_iter().map(describe).collect()
+        plan(builds, true).into_iter().map(describe).collect()
     }
 
     fn files(packages: &str, others: &str) -> Vec<String> {
@@ -208,7 +220,7 @@ mod tests {
             "go.mod old/old.test sub/go.mod work/go.work",
         );
         assert_eq!(
-            batches(&project, "-r --race --tags=e2e"),
+            batches(&project),
             [
                 ".",
                 "./api ./api/v1 ./c",
@@ -224,16 +236,28 @@ mod tests {
     #[test]
     fn batches_grow_to_a_limit() {
         let packages: Vec<String> = (0..150).map(|number| format!("p{number}")).collect();
-        let batches = batches(&files(&packages.join(" "), "go.mod"), "-r");
+        let batches = batches(&files(&packages.join(" "), "go.mod"));
         let sizes: Vec<usize> = batches.iter().map(|batch| batch.split(' ').count()).collect();
         assert_eq!(sizes, [4, 16, 64, 64, 2]);
     }
 
     #[test]
     fn flags_that_depend_on_the_directory_or_the_other_packages_prevent_batches() {
-        for flag in ["--coverpkg=./...", "--gcflags=-N", "--modfile=a.mod", "--ldflags=.=-s", "-x"]
-        {
-            assert_eq!(batches(&files("a b", "go.mod"), &format!("-r {flag}")), ["./a", "./b"]);
+        for (flag, is_shared) in [
+            ("--race", true),
+            ("--tags=e2e", true),
+            ("--ldflags=-s", true),
+            ("--coverpkg=./...", false),
+            ("--gcflags=-N", false),
+            ("--modfile=a.mod", false),
+            ("--ldflags=.=-s", false),
+            ("--ldflags=-extldflags=-Llib", false),
+            ("-x", false),
+        ] {
+            let with_flag = CommandLine::parse(&[flag.to_owned()]).unwrap();
+            assert_eq!(has_only_shared_flags(&with_flag, "-trimpath"), is_shared, "{flag}");
+            let without = CommandLine::parse(&[]).unwrap();
+            assert_eq!(has_only_shared_flags(&without, flag), is_shared, "GOFLAGS={flag}");
         }
     }
 }
