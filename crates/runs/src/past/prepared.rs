@@ -15,7 +15,7 @@ use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use multibeam_grid::Results;
 use multibeam_grid::stored::ResultsCache;
-use multibeam_model::RunId;
+use multibeam_model::{RunId, Timestamp};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_proto::grid::grid_client::GridClient;
@@ -23,11 +23,14 @@ use multibeam_proto::grid::grid_server::{Grid, GridServer};
 use multibeam_proto::grid::{EndedRun, GetColumnsRequest, RunColumns};
 use multibeam_reader::Run;
 use multibeam_rt::packed::decompress_bounded;
+use multibeam_run_format::RunJson;
+use multibeam_support::clock::now;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::files::private_temp_dir;
 use multibeam_support::notice::Notices;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
+use tokio::task::JoinSet;
 use tonic::{Code, Request, Response, Status};
 
 use self::store::ColumnStore;
@@ -41,6 +44,15 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(600);
 
 /// A run with more failed specs is not prepared, because reading their output could take all of a coordinator's memory.
 const MAX_FAILED_SPECS: usize = 1000;
+
+/// The same limit for the specs in the suites of all targets, selected or not.
+const MAX_LISTED_SPECS: u64 = 300_000;
+
+/// After this many errors, a run is left to users.
+const MAX_ATTEMPTS: u32 = 3;
+
+/// For so long after the end of a run, a worker that was cut off may still deliver evidence.
+const LATE_EVIDENCE_TIME: Duration = Duration::from_secs(300);
 
 /// The size limit of one run's columns, before compression.
 const MAX_COLUMNS_BYTES: usize = MAX_MESSAGE_BYTES / 2;
@@ -60,10 +72,11 @@ impl PreparedColumns {
 
     /// Prepares all ended runs, and then each one that ends. Returns when the coordinator is no longer active.
     pub async fn keep_current(&self, client: &RunClient, mut ended_runs: Receiver<RunId>) {
+        let mut error_counts = BTreeMap::new();
         loop {
             // `/ready` and the log already report an outage of the ledger.
-            if let Err(error) = self.update(client, &ended_runs).await {
-                tracing::debug!(%error, "cannot list the runs for the test history");
+            if let Err(error) = self.update(client, &ended_runs, &mut error_counts).await {
+                tracing::debug!(%error, "cannot update the test history");
             }
             let next = tokio::time::timeout(REFRESH_INTERVAL, ended_runs.recv()).await;
             if next == Ok(Err(RecvError::Closed)) {
@@ -72,26 +85,48 @@ impl PreparedColumns {
         }
     }
 
-    /// Forgets deleted runs, and prepares the missing ones, one at a time.
-    async fn update(&self, client: &RunClient, ended_runs: &Receiver<RunId>) -> Result<(), Error> {
+    /// Forgets deleted runs, and prepares the missing ones, one at a time. `error_counts` says how often that has failed
+    /// for each key.
+    async fn update(
+        &self,
+        client: &RunClient,
+        ended_runs: &Receiver<RunId>,
+        error_counts: &mut BTreeMap<String, u32>,
+    ) -> Result<(), Error> {
         let list = client.coordinator.clone().list_runs(ListRunsRequest {}).await?;
         let runs: Vec<EndedRun> = list.get_ref().runs.iter().filter_map(cache::ended_run).collect();
         let keys: BTreeSet<String> = runs.iter().map(cache::run_key).collect();
+        error_counts.retain(|key, _| keys.contains(key));
         let known = self.with_store(move |store| Ok(store.retain(&keys))).await?;
-        for ended in runs.iter().filter(|ended| !known.contains(&cache::run_key(ended))) {
-            if ended_runs.is_closed() {
-                break;
+        for ended in runs {
+            let key = cache::run_key(&ended);
+            let errors = error_counts.get(&key).copied().unwrap_or(0);
+            if known.contains(&key) || errors == MAX_ATTEMPTS || ended_runs.is_closed() {
+                continue;
             }
-            if let Err(error) = self.prepare(&client.with_run(ended.run.clone()), ended).await {
-                tracing::debug!(run = ended.run, %error, "cannot read a run for the test history");
+            let run = ended.run.clone();
+            // In a task of its own, a panic over one run's files does not stop the coordinator.
+            let mut task = JoinSet::new();
+            task.spawn(self.clone().prepare(client.with_run(run.clone()), ended));
+            let Some(joined) = task.join_next().await else { continue };
+            if let Err(error) = joined.or_fail(ErrorKind::Environment).flatten() {
+                error_counts.insert(key, errors + 1);
+                if errors + 1 == MAX_ATTEMPTS {
+                    tracing::warn!(run, %error, "cannot prepare a run for the test history");
+                }
             }
         }
         Ok(())
     }
 
-    async fn prepare(&self, client: &RunClient, ended: &EndedRun) -> Result<(), Error> {
-        let columns = read_columns(client).await?;
-        let key = cache::run_key(ended);
+    async fn prepare(self, client: RunClient, ended: EndedRun) -> Result<(), Error> {
+        let summary = fetch_summary(&client.results, &client.run).await?;
+        if may_get_evidence(&summary, &ended, now()) {
+            return Ok(());
+        }
+        let columns =
+            if is_too_large(&summary) { None } else { read_columns(&client, &summary).await? };
+        let key = cache::run_key(&ended);
         Ok(self.with_store(move |store| store.insert(key, columns.as_deref())).await?)
     }
 
@@ -131,16 +166,26 @@ impl Grid for PreparedColumns {
     }
 }
 
-/// Reads a run, and returns its compressed columns. `None` if it is too large, or reading it gives warnings that users
-/// should see.
-async fn read_columns(client: &RunClient) -> Result<Option<Vec<u8>>, Error> {
-    let summary = fetch_summary(&client.results, &client.run).await?;
-    let failed_specs: usize = summary.targets.iter().map(|target| target.failures.len()).sum();
-    if failed_specs > MAX_FAILED_SPECS {
-        return Ok(None);
-    }
+fn may_get_evidence(summary: &RunJson, ended: &EndedRun, now: Timestamp) -> bool {
+    let mut sessions = summary.targets.iter().flat_map(|target| &target.sessions);
+    let has_lost_worker = sessions.any(|session| session.lost == Some(true))
+        || summary.targets.iter().any(|target| !target.lost_attempts.is_empty());
+    let age = Duration::from_nanos(now.0.saturating_sub(ended.ended_ns).max(0).cast_unsigned());
+    has_lost_worker && age < LATE_EVIDENCE_TIME
+}
+
+fn is_too_large(summary: &RunJson) -> bool {
+    let failed: usize = summary.targets.iter().map(|target| target.failures.len()).sum();
+    let specs = summary.targets.iter().filter_map(|target| target.specs.as_ref());
+    let listed: u64 = specs.map(|specs| u64::from(specs.total)).sum();
+    failed > MAX_FAILED_SPECS || listed > MAX_LISTED_SPECS
+}
+
+/// Reads a run, and returns its compressed columns. `None` if they are too large, or reading it gives warnings that
+/// users should see.
+async fn read_columns(client: &RunClient, summary: &RunJson) -> Result<Option<Vec<u8>>, Error> {
     let scratch = private_temp_dir(&std::env::temp_dir())?;
-    let (run, problem) = fetch_run_with_summary(client, &summary, scratch.path()).await?;
+    let (run, problem) = fetch_run_with_summary(client, summary, scratch.path()).await?;
     if let Some(error) = problem {
         return Err(error);
     }
