@@ -118,13 +118,20 @@ impl ProcessSupervisor {
         let needs_logs = self.context.observer.as_mut().is_some_and(ClusterObserver::is_collecting);
         let mark = SuiteMark::of_process(&self.context.run, self.context.process);
         let task = self.cancellable_tasks.spawn_boxed(async move {
-            if let Some(mark) = mark
-                && !needs_logs
-                && let Err(error) = placeholders.delete_earlier_pods(TEST_NAMESPACES, &mark).await
-            {
-                tracing::debug!(%error, "the pods of earlier specs are left to Kubernetes");
-            }
-            if let Err(error) = start_placeholders(&job, &placeholders).await {
+            let deletion = async {
+                if let Some(mark) = mark
+                    && !needs_logs
+                    && let Err(error) =
+                        placeholders.delete_earlier_pods(TEST_NAMESPACES, &mark).await
+                {
+                    tracing::debug!(%error, "the pods of earlier specs are left to Kubernetes");
+                }
+            };
+            let (started, _) = tokio::join!(
+                start_placeholders(&job, &placeholders),
+                timeout(IDLE_WAIT_TIME, deletion)
+            );
+            if let Err(error) = started {
                 // Remove the pods. If they started late, they would end the spec's wait before the pods of earlier
                 // specs are deleted.
                 placeholders.remove().await;
