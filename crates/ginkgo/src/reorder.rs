@@ -90,7 +90,7 @@ fn has_plain_patterns(options: &SuiteOptions) -> bool {
             let is_common = match c {
                 '\\' => chars.next().is_some_and(|next| r"s\.+*?()|[]{}^$-/: ".contains(next)),
                 '[' | '{' => false,
-                '(' => chars.peek() != Some(&'?'),
+                '(' => chars.next_if_eq(&'?').is_none() || chars.next() == Some(':'),
                 // Go rejects `a**`.
                 '*' | '+' | '?' => !matches!(chars.peek(), Some('*' | '+')),
                 _ => true,
@@ -231,8 +231,11 @@ mod tests {
             let skip = vec![pattern.to_owned()];
             has_plain_patterns(&SuiteOptions { skip, ..SuiteOptions::default() })
         };
-        for pattern in [r"\[sig-node\] Pods.*\[Conformance\]$", r"(Secrets|ConfigMap)\sshould a+?"]
-        {
+        for pattern in [
+            r"\[sig-node\] Pods.*\[Conformance\]$",
+            r"(Secrets|ConfigMap)\sshould a+?",
+            "^suite (?:a|b)$",
+        ] {
             assert!(selects_alike(pattern), "{pattern}");
         }
         for pattern in ["[a&&b]", r"\Qa.b\E", r"\bDNS", "(?x)a b", "a{,3}", "a**", "a\\"] {

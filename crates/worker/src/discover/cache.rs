@@ -1,6 +1,8 @@
 //! The on-disk cache of discoveries. A discovery is a suite's list of specs (its catalog), plus the report of its dry
 //! run. If an entry cannot be read, the specs are listed again.
 
+mod seed_info;
+
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
@@ -14,6 +16,7 @@ use multibeam_model::secrets::redact_arguments;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+pub(super) use self::seed_info::SeedInfo;
 use super::file_memo::Stamp;
 use super::{Binary, DiscoverError, DiscoverOptions};
 
@@ -104,62 +107,6 @@ fn contents_of_flag_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
     contents
 }
 
-/// Metadata shared by discoveries that differ only in their seed and filters.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct SeedInfo {
-    format: u32,
-    /// The key of the newest discovery that listed the suite's specs, rather than deriving them from another entry.
-    #[serde(rename = "found")]
-    latest_key: String,
-    /// Whether the spec order for another seed can be computed; `None` until that has been tested.
-    #[serde(rename = "computable")]
-    pub(super) is_order_computable: Option<bool>,
-    /// Whether the specs were listed without running any node of the suite. Absent in files of earlier versions.
-    #[serde(default)]
-    #[serde(rename = "quiet")]
-    pub(super) ran_no_nodes: bool,
-    /// The [`environment_digest`] in which the suite has listed or confirmed the discoveries of `confirmed_keys`.
-    #[serde(default)]
-    confirmed_in: String,
-    #[serde(default)]
-    confirmed_keys: Vec<String>,
-}
-
-/// A digest of the variables that a suite inherits.
-fn environment_digest() -> String {
-    let mut variables: Vec<_> = std::env::vars_os().collect();
-    variables.sort();
-    let mut digest = Sha256::new();
-    for (name, value) in variables {
-        digest.update([name.as_bytes(), b"=", value.as_bytes(), b"\0"].concat());
-    }
-    hex::encode(digest.finalize())
-}
-
-impl SeedInfo {
-    /// The key of the newest discovery that listed the suite's specs.
-    pub(super) fn latest_key(&self) -> CacheKey {
-        CacheKey(self.latest_key.clone())
-    }
-
-    /// Whether the suite has listed or confirmed this discovery with the variables that it would inherit now.
-    pub(super) fn is_confirmed(&self, key: &CacheKey) -> bool {
-        self.confirmed_keys.contains(&key.0) && self.confirmed_in == environment_digest()
-    }
-
-    /// Records that this discovery is right for the current variables.
-    pub(super) fn confirm(&mut self, key: &CacheKey) {
-        let environment = environment_digest();
-        if self.confirmed_in != environment {
-            self.confirmed_in = environment;
-            self.confirmed_keys.clear();
-        }
-        self.confirmed_keys.retain(|confirmed| *confirmed != key.0);
-        self.confirmed_keys.insert(0, key.0.clone());
-        self.confirmed_keys.truncate(MAX_ENTRIES);
-    }
-}
-
 /// A directory of discoveries.
 #[derive(Debug)]
 pub(super) struct DiscoveryCache {
@@ -247,14 +194,7 @@ impl DiscoveryCache {
         is_order_computable: Option<bool>,
         ran_no_nodes: bool,
     ) {
-        let seed_info = SeedInfo {
-            format: FORMAT,
-            latest_key: latest_key.0.clone(),
-            is_order_computable,
-            ran_no_nodes,
-            confirmed_in: environment_digest(),
-            confirmed_keys: vec![latest_key.0.clone()],
-        };
+        let seed_info = SeedInfo::new(latest_key, is_order_computable, ran_no_nodes);
         self.store_seed_info(seedless_key, &seed_info);
     }
 
@@ -361,7 +301,7 @@ impl DiscoveryCache {
         }
         for path in seeds {
             let seed_info: Option<SeedInfo> = serde_json::from_slice(&fs::read(&path)?).ok();
-            if seed_info.is_none_or(|seeds| !self.paths(&CacheKey(seeds.latest_key)).0.exists()) {
+            if seed_info.is_none_or(|seeds| !self.paths(&seeds.latest_key()).0.exists()) {
                 fs::remove_file(path)?;
             }
         }
@@ -417,22 +357,6 @@ mod tests {
     use multibeam_ginkgo::argv::SuiteOptions;
 
     use super::*;
-
-    #[test]
-    fn a_discovery_from_another_environment_is_not_confirmed_by_a_later_one() {
-        let [first, second] = ["a", "b"].map(|key| CacheKey(key.to_owned()));
-        let mut info = SeedInfo {
-            format: FORMAT,
-            latest_key: first.0.clone(),
-            is_order_computable: None,
-            ran_no_nodes: true,
-            confirmed_in: "other variables".to_owned(),
-            confirmed_keys: vec![first.0.clone()],
-        };
-        assert!(!info.is_confirmed(&first));
-        info.confirm(&second);
-        assert_eq!([info.is_confirmed(&first), info.is_confirmed(&second)], [false, true]);
-    }
 
     #[test]
     fn a_digest_is_known_only_for_the_same_file_in_the_same_state() {
