@@ -9,6 +9,7 @@ use std::fs;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
+use futures::future::join_all;
 use multibeam_aggregator::render::{CATALOG_FILE_NAME, UNCHECKED_SKIPS_FILE_NAME};
 use multibeam_files::{AtomicFile, read_at_most};
 use multibeam_ginkgo::catalog::Catalog;
@@ -18,7 +19,7 @@ use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{Chunk, FetchRequest};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_run_dir::{Activity, Phase, RunDirOwner};
-use multibeam_run_format::layout::{MATRIX_JUNIT, RUN_JSON, SPEC_JSON, TARGET_FILES};
+use multibeam_run_format::layout::{E2E_LOG, MATRIX_JUNIT, RUN_JSON, SPEC_JSON, TARGET_FILES};
 use multibeam_run_format::run_json::{RunJson, RunJsonError};
 use multibeam_run_format::triage::UncheckedSkips;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -121,14 +122,17 @@ pub async fn fetch_into_run_dir(
         }
     };
     for (index, target) in (0u32..).zip(&summary.targets) {
-        // The log is fetched last, so its presence means that the target's files are complete.
-        for file in TARGET_FILES.into_iter().rev() {
+        let fetch = |file| async move {
             let path = directory.join(&target.dir).join(file);
             match fetch_to_path(results, run, Some(index), file, &path).await {
-                Err(FetchError::Refused { status, .. }) if is_absent(&status) => {}
-                result => record_error(result),
+                Err(FetchError::Refused { status, .. }) if is_absent(&status) => Ok(()),
+                result => result,
             }
-        }
+        };
+        // The log is fetched last, so its presence means that the target's files are complete.
+        let others = TARGET_FILES.into_iter().rev().filter(|file| *file != E2E_LOG);
+        join_all(others.map(fetch)).await.into_iter().for_each(&mut record_error);
+        record_error(fetch(E2E_LOG).await);
     }
     if summary.matrix_junit {
         record_error(
