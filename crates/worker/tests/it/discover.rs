@@ -169,7 +169,7 @@ async fn slow_a_new_filter_needs_no_listing_unless_the_suite_disagrees() {
     let dir = tempfile::tempdir().unwrap();
     // This is the Ginkgo of Kubernetes v1.36, whose priorities have to be inferred.
     let mut options = large_suite_options(&built("2.28.0", "shaped.test"), &dir);
-    let cases: [(&[&str], &[&str], Option<&str>, bool); 9] = [
+    let cases: [(&[&str], &[&str], _, _); 9] = [
         (&["sig-node"], &[], Some("!Serial"), false),
         (&["(?i)dns", r"\[Serial\]"], &["Daemon", "taint"], None, true),
         (&[], &["sig-(node|apps)"], None, true),
