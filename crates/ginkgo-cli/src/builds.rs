@@ -262,11 +262,8 @@ fn compile_command(
 ) -> Command {
     let mut go = go_command();
     go.current_dir(&package.directory).env("PWD", &package.directory);
-    let mut flags = command_line.forwarded_args(FlagPurpose::Build, "--");
-    flags.retain(|flag| !flag.starts_with("--ldflags="));
-    flags.extend(linker_flags(package, command_line).map(|flags| format!("--ldflags={flags}")));
-    go.args(["test", "-c", "./", "-o"]).arg(binary).args(flags);
-    go.args(command_line.has_flag("coverprofile").then_some("-cover"));
+    go.args(["test", "-c", "./", "-o"]).arg(binary);
+    go.args(build_flags(command_line, linker_flags(package, command_line).as_deref()));
     if let Some(patterns) = command_line.flag_value("coverpkg") {
         let to_working_dir = relative_path(working_dir, &package.directory);
         let relative_to_package = |pattern: &str| match pattern.trim().strip_prefix("./") {
@@ -277,6 +274,17 @@ fn compile_command(
         go.arg(format!("-coverpkg={}", patterns.join(",")));
     }
     go
+}
+
+/// The flags of every `go test -c`, with `linker_flags` in place of the user's.
+fn build_flags(command_line: &CommandLine, linker_flags: Option<&str>) -> Vec<String> {
+    let mut flags = command_line.forwarded_args(FlagPurpose::Build, "--");
+    flags.retain(|flag| !flag.starts_with("--ldflags="));
+    flags.extend(linker_flags.map(|flags| format!("--ldflags={flags}")));
+    if command_line.has_flag("coverprofile") {
+        flags.push("-cover".to_owned());
+    }
+    flags
 }
 
 /// The `-ldflags` value that Ginkgo would build with: the user's flags or those that strip symbols, plus a stamp that

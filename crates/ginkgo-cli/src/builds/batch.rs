@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use super::{Build, BuildOutcome, base_linker_flags};
+use super::{Build, BuildOutcome, base_linker_flags, build_flags};
 use crate::flags::{CommandLine, FlagPurpose};
 use crate::packages::relative_path;
 use crate::project::{custom_go, go_command, go_flags};
@@ -134,10 +134,7 @@ impl Batch {
             go.env("GOTMPDIR", directory.path());
         }
         go.args(["test", "-c", "-o"]).arg(directory.path().join(""));
-        let mut flags = command_line.forwarded_args(FlagPurpose::Build, "--");
-        flags.retain(|flag| !flag.starts_with("--ldflags="));
-        flags.extend(base_linker_flags(command_line).map(|flags| format!("--ldflags={flags}")));
-        go.args(flags).args(command_line.has_flag("coverprofile").then_some("-cover"));
+        go.args(build_flags(command_line, base_linker_flags(command_line)));
         for build in &self.builds {
             go.arg(format!("./{}", relative_path(&build.package.directory, module)));
         }
