@@ -17,11 +17,11 @@ use tokio::time::sleep;
 
 use super::namespace::restricted_pod_spec;
 use super::objects::MANAGED_BY;
-use crate::SuiteMark;
 use crate::client::read::list_metadata;
 use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
 use crate::diagnosis::doctor::capacity::{ClusterActivity, PodAllowance};
 use crate::diagnosis::doctor::node::NodeView;
+use crate::leftovers::mark::SuiteMark;
 
 /// The only namespace in which the suite looks for add-ons.
 const NAMESPACE: &str = "kube-system";
