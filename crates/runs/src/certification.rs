@@ -1,6 +1,8 @@
 //! Decides whether the results of a target qualify for Kubernetes conformance certification. The run summary,
 //! `run.json`, the HTML report, and the `bundle` and `verify` commands all show the result of [`verify_certifiability`].
 
+pub(crate) mod fetched;
+
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
@@ -215,8 +217,7 @@ pub(crate) fn certification_answers(
     directory: &Path,
     precomputed: Vec<Option<VerificationReport>>,
 ) -> Vec<CertificationAnswer> {
-    let (required_lists, request, is_requested) =
-        (required_test_lists(), default_verification_request(), run.requests_certification());
+    let required_lists = required_test_lists();
     if !is_certification_candidate(run, &required_lists) {
         return Vec::new();
     }
@@ -224,17 +225,32 @@ pub(crate) fn certification_answers(
     let ended_targets =
         targets.filter(|(target, _)| target.suite.is_some() && target.ended.is_some());
     let answers = Vec::from_iter(ended_targets.map(|(target, precomputed)| {
-        let verification = precomputed.or_else(|| {
-            let evidence = read_certification_files(&directory.join(&target.dir)).ok()?;
-            Some(verify_certifiability(run, target, &evidence, &request, &required_lists))
-        });
+        let verification =
+            precomputed.or_else(|| verify_target(run, target, directory, &required_lists));
         CertificationAnswer { target: target.name.clone(), verification }
     }));
-    if is_requested || answers.iter().any(CertificationAnswer::is_certifiable) {
+    if run.requests_certification() || answers.iter().any(CertificationAnswer::is_certifiable) {
         answers
     } else {
         Vec::new()
     }
+}
+
+/// Verifies a target's files below the run's `directory`. `None` if they cannot be read.
+fn verify_target(
+    run: &RunJson,
+    target: &TargetJson,
+    directory: &Path,
+    required_lists: &KnownCatalogs,
+) -> Option<VerificationReport> {
+    let evidence = read_certification_files(&directory.join(&target.dir)).ok()?;
+    Some(verify_certifiability(
+        run,
+        target,
+        &evidence,
+        &default_verification_request(),
+        required_lists,
+    ))
 }
 
 /// Calls [`certification_answers`] for the run in `directory`. Plugin results do not affect certification.
@@ -249,6 +265,10 @@ pub(crate) fn read_certification_answers(directory: &Path) -> Vec<CertificationA
 /// because a more accurate list of required tests may be available now.
 pub fn record_certification_answers(run: &mut RunJson, directory: &Path) {
     let answers = certification_answers(run, directory, Vec::new());
+    record_answers(run, answers);
+}
+
+fn record_answers(run: &mut RunJson, answers: Vec<CertificationAnswer>) {
     run.require_certification_request(!answers.iter().any(CertificationAnswer::is_certifiable));
     run.notes.retain(|note| note.kind != RemarkKind::RequiredTestsUnknown);
     for answer in answers {

@@ -121,18 +121,12 @@ pub async fn fetch_into_run_dir(
             first_error.get_or_insert(error);
         }
     };
-    for (index, target) in (0u32..).zip(&summary.targets) {
-        let fetch = |file| async move {
-            let path = directory.join(&target.dir).join(file);
-            match fetch_to_path(results, run, Some(index), file, &path).await {
-                Err(FetchError::Refused { status, .. }) if is_absent(&status) => Ok(()),
-                result => result,
-            }
-        };
-        // The log is fetched last, so its presence means that the target's files are complete.
-        let others = TARGET_FILES.into_iter().rev().filter(|file| *file != E2E_LOG);
-        join_all(others.map(fetch)).await.into_iter().for_each(&mut record_error);
-        record_error(fetch(E2E_LOG).await);
+    // The log is fetched last, so its presence means that the target's files are complete.
+    let others: Vec<_> = TARGET_FILES.into_iter().rev().filter(|file| *file != E2E_LOG).collect();
+    for (index, target) in summary.targets.iter().enumerate() {
+        let directory = directory.join(&target.dir);
+        record_error(fetch_target_files(results, run, index, &others, &directory).await);
+        record_error(fetch_target_files(results, run, index, &[E2E_LOG], &directory).await);
     }
     if summary.matrix_junit {
         record_error(
@@ -147,6 +141,27 @@ pub async fn fetch_into_run_dir(
     let full = compose_run_summary(summary.clone(), phase, directory);
     record_error(write_run_json(dir_lock, &full).map_err(FetchError::from));
     first_error.map_or(Ok(RunSummaries { suite_only: summary, full }), Err)
+}
+
+/// Fetches those of a target's `files` that it has, side by side, into `directory`.
+///
+/// # Errors
+/// When a file cannot be fetched or written. The other files are still fetched.
+pub(crate) async fn fetch_target_files(
+    results: &ResultsClient<Endpoints>,
+    run: &str,
+    target: usize,
+    files: &[&'static str],
+    directory: &Path,
+) -> Result<(), FetchError> {
+    let fetch = |file| async move {
+        match fetch_to_path(results, run, Some(target as u32), file, &directory.join(file)).await {
+            Err(FetchError::Refused { status, .. }) if is_absent(&status) => Ok(()),
+            result => result,
+        }
+    };
+    let fetches: Vec<_> = files.iter().copied().map(fetch).collect();
+    join_all(fetches).await.into_iter().collect()
 }
 
 /// The summary of a run.

@@ -17,16 +17,16 @@ use multibeam_run_format::status::status_from_run_json;
 use multibeam_run_format::summary::{RunState, Summary};
 use multibeam_support::clock::now;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
-use multibeam_support::files::private_temp_dir;
+
 use multibeam_support::notice::Notices;
 use multibeam_text::sanitize_line;
 use tonic::Code;
 
 use crate::access::{RunAccess, lock_run_for_reading};
 use crate::certification;
-use crate::certification::required_test_lists;
+use crate::certification::fetched::fetch_is_certifiable;
 use crate::conclusion::fetch_conclusion;
-use crate::fetch::{fetch_all_result_files, fetch_summary};
+use crate::fetch::fetch_summary;
 use crate::find::find_run_directory;
 use crate::grpc::served::RunClient;
 use crate::stored::OfflineLedger;
@@ -55,30 +55,13 @@ pub async fn fetch_current_status(client: &RunClient) -> Result<RunStatus, Error
 async fn summary_from_coordinator(client: &RunClient) -> Result<Summary<'static>, Error> {
     let mut summary = Summary::from_live_status(Cow::Owned(fetch_current_status(client).await?));
     if let Some(verdict) = summary.verdict {
-        let is_certified =
-            verdict == Verdict::Passed && is_certifiable(client).await.unwrap_or(false);
+        let is_certified = verdict == Verdict::Passed && fetch_is_certifiable(client).await?;
         summary.status.to_mut().certified = is_certified;
     }
     if client.is_service() && summary.verdict.is_some() {
         return Ok(summary.with_conclusion(Some(fetch_conclusion(client).await?)));
     }
     Ok(summary)
-}
-
-/// Whether a run's results can be certified. This may download and verify the result files, because the coordinator
-/// knows only whether certification was requested.
-async fn is_certifiable(client: &RunClient) -> Result<bool, Error> {
-    if !certification::is_certification_candidate(
-        &fetch_summary(&client.results, &client.run).await?,
-        &required_test_lists(),
-    ) {
-        return Ok(false);
-    }
-    let scratch = private_temp_dir(&std::env::temp_dir())?;
-    Ok(fetch_all_result_files(&client.results, &client.run, scratch.path())
-        .await?
-        .not_certifiable
-        .is_empty())
 }
 
 /// Returns the summary of a run in any phase. If the run is doing its final work after the suite, also returns the
