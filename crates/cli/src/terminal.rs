@@ -5,13 +5,13 @@ mod notice;
 mod output;
 
 pub(crate) use meter::ProgressMeter;
+pub(crate) use multibeam_files::shown_path;
 pub(crate) use multibeam_html::{precise_duration, short_duration};
 pub use multibeam_live_view::Style;
 pub(crate) use multibeam_live_view::{
     Line, Role, elapsed_between, format_elapsed, paint_table, shorten_keeping_distinct,
 };
 pub(crate) use multibeam_support::clock::now;
-pub(crate) use multibeam_support::shown_path::shown_path;
 pub(crate) use multibeam_text::{
     count, format_byte_size, pad, sanitize_line, sanitize_lines, width, without_colours,
 };

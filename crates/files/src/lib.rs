@@ -10,6 +10,7 @@ pub mod output;
 mod output_dir;
 mod private;
 mod read;
+mod shown_path;
 mod walk;
 mod write;
 
@@ -21,5 +22,6 @@ pub use gzip::{Gzip, skip_padding};
 pub use output_dir::{OutputDir, OutputError, RECORD_FILE};
 pub use private::create_private_dir;
 pub use read::{ByteCountingReader, read_at_most, read_head};
+pub use shown_path::shown_path;
 pub use walk::{WalkError, files_below, walk};
 pub use write::{AtomicFile, PendingFile};

@@ -4,13 +4,22 @@ use std::collections::BTreeMap;
 
 use multibeam_model::timeline::Timeline;
 use multibeam_reader::Run;
-use multibeam_run_format::RunJson;
+use multibeam_run_format::plugins::PluginJson;
+use multibeam_run_format::summary::Summary;
+use multibeam_run_format::{RunJson, TargetJson};
+
+use crate::clusters::ClusterBreakdown;
+use crate::commands::Commands;
 
 /// All data about a run that the HTML report shows.
 #[derive(Debug, Default)]
 pub struct ReportInput {
-    /// The contents of `run.json`.
-    pub summary: RunJson,
+    /// The run's state and counts. Only a run of Multibeam has a record.
+    pub summary: Summary<'static>,
+    /// The plugins of each target.
+    pub plugins: Vec<Vec<PluginJson>>,
+    /// The results of each cluster.
+    pub by_cluster: Vec<ClusterBreakdown>,
     /// The results, with the targets in the same order as in `summary`.
     pub results: Run,
     /// Whether the results of each target prove conformance; `None` if they are not conformance results.
@@ -19,17 +28,8 @@ pub struct ReportInput {
     pub timeline: Timeline,
     /// Earlier runs, which show when a spec started failing.
     pub earlier: Vec<Run>,
-    /// Shell commands for this run; `None` for other tools' results, and empty for a merged run.
+    /// Shell commands for this run; `None` for other tools' results, and for a run in an archive.
     pub commands: Option<Commands>,
-}
-
-/// Commands that users can paste into a shell. Each is a prefix, to which a spec's name is appended.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Commands {
-    /// Runs one spec again.
-    pub again: String,
-    /// Prints the whole log of one spec.
-    pub log: String,
 }
 
 /// Whether results prove conformance.
@@ -85,6 +85,21 @@ pub struct Problem {
 }
 
 impl ReportInput {
+    /// The input for results without a `run.json`. The report calls them `name`.
+    pub fn from_results(name: &str, results: Run) -> Self {
+        Self { summary: results.summary(name), results, ..Self::default() }
+    }
+
+    /// The run's `run.json`.
+    pub(crate) fn record(&self) -> Option<&RunJson> {
+        self.summary.record.as_ref()
+    }
+
+    /// The targets in the run's `run.json`; none without that file.
+    pub(crate) fn recorded_targets(&self) -> &[TargetJson] {
+        self.record().map_or(&[], |record| &record.targets)
+    }
+
     /// The certificate of the target with this index.
     pub(crate) fn certificate(&self, target: usize) -> Option<&Certificate> {
         self.certificates.get(target)?.as_ref()

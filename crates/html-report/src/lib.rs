@@ -6,7 +6,8 @@
 //! This crate opens no file and reads no clock, so the same results give the same bytes. Suite output is always escaped.
 
 pub mod clusters;
-mod foreign;
+pub mod commands;
+pub mod findings;
 pub mod input;
 pub mod moments;
 pub mod omissions;

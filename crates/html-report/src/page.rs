@@ -15,17 +15,18 @@ mod times;
 
 use crate::timeline::executions;
 use crate::triage::triage_document;
+use multibeam_ginkgo::report::GoTime;
 use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_html::{Markup, Page, State, badge, html, short_duration};
 use multibeam_model::outcome::Verdict;
-use multibeam_model::status::RunStatus;
+
 use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
-use multibeam_run_format::Conclusion;
+
 use multibeam_run_format::plugins::PluginJson;
-use multibeam_run_format::summary::{RunState, Summary, resumed_suffix};
-use multibeam_run_format::triage::Triage;
+use multibeam_run_format::summary::{Summary, describe_failures_outside_of_specs, resumed_suffix};
+
 use multibeam_text::{escape_unprintable, shorten, to_sentence};
 
 use crate::clusters::ClusterBreakdown;
@@ -46,21 +47,9 @@ const MAX_NAMED_CLUSTERS: usize = 6;
 /// The link to the details of each spec's first failure, by its name.
 type FailureLinks<'a> = BTreeMap<&'a str, String>;
 
-/// Renders the HTML report from test reports alone, without the live status or triage data of a run directory.
-pub fn render_standalone(run: &ReportInput) -> String {
-    let (run_json, status) = (&run.summary, RunStatus::default());
-    let summary = Summary::from_run_json(run_json, RunState::from_run_json(run_json), &status)
-        .with_conclusion(Some(Conclusion::new(run_json, Triage::default())));
-    render_report(run, &[], &summary, &[])
-}
-
-/// Renders the HTML report of a run. `plugins` holds each target's plugin results.
-pub fn render_report(
-    run: &ReportInput,
-    plugins: &[Vec<PluginJson>],
-    summary: &Summary<'_>,
-    by_cluster: &[ClusterBreakdown],
-) -> String {
+/// Renders the HTML report of a run.
+pub fn render_report(run: &ReportInput) -> String {
+    let ReportInput { summary, plugins, by_cluster, .. } = run;
     let (causes, targets) = (run.results.failure_groups(), &run.results.targets);
     let ran =
         Vec::from_iter(targets.iter().map(|target| executions(target, MAX_LINKS / targets.len())));
@@ -111,7 +100,7 @@ fn display_name(run: &ReportInput) -> String {
     }
     let suite = run.results.targets.iter().find_map(|target| target.suites.first());
     let suite = suite.map(|suite| suite.suite_description.as_str()).filter(|text| !text.is_empty());
-    match (suite, &run.commands) {
+    match (suite, run.record()) {
         (Some(suite), Some(_)) => shorten(suite, 100).to_string(),
         _ => summary.run.clone(),
     }
@@ -129,9 +118,10 @@ fn failures_title(causes: &[FailureGroup<'_>]) -> &'static str {
 
 /// The verdict, the counts, the clusters, and the time: `446 specs passed · clusters a and b · took 10m25s`.
 fn headline(run: &ReportInput, summary: &Summary<'_>, plugins: &[Vec<PluginJson>]) -> Markup {
-    let (targets, counts) = (&run.summary.targets, summary.counts());
-    let has_only_specs =
-        targets.iter().any(|target| target.suite.is_some()) && plugins.iter().all(Vec::is_empty);
+    let targets = &summary.targets;
+    let counts = summary.counts();
+    let has_only_specs = run.recorded_targets().iter().any(|target| target.suite.is_some())
+        && plugins.iter().all(Vec::is_empty);
     let noun = if has_only_specs { "spec" } else { "test" };
     let mut text = format!("{} passed", count(counts.passed as usize, noun));
     for (label, number) in counts.labeled() {
@@ -141,6 +131,8 @@ fn headline(run: &ReportInput, summary: &Summary<'_>, plugins: &[Vec<PluginJson>
             text += &format!(", {number} {label}");
         }
     }
+    let other_failures = describe_failures_outside_of_specs(targets);
+    text += &other_failures;
     if targets.len() > 1 {
         text += &format!(" · {}", count(targets.len(), "target"));
     }
@@ -150,13 +142,12 @@ fn headline(run: &ReportInput, summary: &Summary<'_>, plugins: &[Vec<PluginJson>
         many if many.len() > MAX_NAMED_CLUSTERS => format!(" · {} clusters", many.len()),
         several => format!(" · clusters {}", join_with_and(several)),
     };
-    if let Some(took) =
-        summary.verdict.and(summary.elapsed()).filter(|_| !run.summary.started.is_zero())
-    {
-        text += &format!(" · took {}{}", short_duration(took), resumed_suffix(&summary.status));
+    if let Some(took) = summary.verdict.and(summary.elapsed()) {
+        text += &format!(" · took {}{}", short_duration(took), resumed_suffix(summary.is_resumed));
     }
-    let counts_look_passed =
-        [counts.failed, counts.interrupted, counts.lost, counts.not_run] == [0; 4];
+    let counts_look_passed = [counts.failed, counts.interrupted, counts.lost, counts.not_run]
+        == [0; 4]
+        && other_failures.is_empty();
     html! {
         p.headline {
             (badge(verdict_badge_state(summary.verdict), &summary.outcome_text()))
@@ -172,9 +163,10 @@ fn headline(run: &ReportInput, summary: &Summary<'_>, plugins: &[Vec<PluginJson>
 /// The clusters on which a suite or a plugin ran. Other tools do not record them.
 fn used_clusters(run: &ReportInput) -> Vec<String> {
     let mut clusters = BTreeSet::new();
-    for target in &run.summary.targets {
+    let Some(record) = run.record() else { return Vec::new() };
+    for target in &record.targets {
         clusters.extend(target.sessions.iter().map(|session| session.cluster.clone()));
-        if run.summary.has_only_plugins(target) {
+        if record.has_only_plugins(target) {
             clusters.extend(target.clusters.iter().cloned());
         }
     }
@@ -182,21 +174,28 @@ fn used_clusters(run: &ReportInput) -> Vec<String> {
 }
 
 fn introduction(run: &ReportInput, summary: &Summary<'_>) -> Markup {
-    let run_json = &run.summary;
+    let targets = summary.targets.iter().zip(&run.results.targets);
     html! {
         @if let Some(remark) = summary.state_explanation() { p { (render_message(&to_sentence(&remark))) } }
-        @for (target, results) in run_json.targets.iter().zip(&run.results.targets).filter(|(target_json, _)| target_json.verdict == Some(Verdict::Passed)) {
+        @for (target, results) in targets.filter(|(target, _)| target.verdict == Some(Verdict::Passed)) {
             @if let TargetRunStatus::Incomplete(reason) = results.status_with(ReportedRunStatus::Passed) {
                 p { strong { (escape_unprintable(&target.name)) ": " } (escape_unprintable(&reason.to_string())) ", so a gate is inconclusive." }
             }
         }
-        @if let Some(by) = &run_json.cancelled_by { p { (escape_unprintable(&stored::describe_cancellation(by))) } }
-        @if let Some(other) = &run_json.rerun_of { p { "Repeats the failures of run " (escape_unprintable(other)) "." } }
+        @if let Some(record) = run.record() {
+            @if let Some(by) = &record.cancelled_by { p { (escape_unprintable(&stored::describe_cancellation(by))) } }
+            @if let Some(other) = &record.rerun_of { p { "Repeats the failures of run " (escape_unprintable(other)) "." } }
+        }
         p.muted {
-            "Run " (escape_unprintable(&run_json.run))
-            @if !run_json.started.is_zero() { ", started " (format_date_time(&run_json.started)) }
-            @for resumed in &run_json.resumed { ", resumed " (format_date_time(resumed)) }
-            @if !run_json.multibeam.is_empty() { ", Multibeam " (escape_unprintable(&run_json.multibeam)) }
+            "Run " (escape_unprintable(&summary.run))
+            @if let Some(record) = run.record() {
+                ", started " (format_date_time(&record.started))
+                @for resumed in &record.resumed { ", resumed " (format_date_time(resumed)) }
+                ", seed " (record.seed)
+                @if !record.multibeam.is_empty() { ", Multibeam " (escape_unprintable(&record.multibeam)) }
+            } @else if summary.started.0 != 0 {
+                ", started " (format_date_time(&GoTime::from_unix_nanos(summary.started.0)))
+            }
         }
     }
 }

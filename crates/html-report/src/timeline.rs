@@ -109,11 +109,17 @@ pub(crate) struct PhaseDurations<'a> {
     pub critical: Vec<&'a SpecExecution>,
 }
 
-/// The sessions of a target, sorted by cluster and start time.
+/// The sessions of a target, sorted by cluster and start time. Without a `record`, there is one, which has the
+/// target's `name`.
 pub(crate) fn session_timelines<'a>(
-    target: &'a TargetJson,
+    name: &str,
+    record: Option<&'a TargetJson>,
     ran: &'a [SpecExecution],
 ) -> Vec<SessionTimeline<'a>> {
+    let Some(target) = record else {
+        let session = build_session(name.to_owned(), false, ran.iter().collect(), &[]);
+        return if session.lanes.is_empty() { Vec::new() } else { vec![session] };
+    };
     let mut sessions = Vec::new();
     let report_count: usize = target.sessions.iter().filter_map(|session| session.reports).sum();
     if report_count == 0 {
@@ -323,7 +329,7 @@ mod tests {
             ran(4, 1, 5, 15),
         ];
         executions.push(SpecExecution { is_node: true, ..ran(0, 1, 8, 9) });
-        let timelines = session_timelines(&target, &executions);
+        let timelines = session_timelines("", Some(&target), &executions);
         let clusters: Vec<_> =
             timelines.iter().map(|session| (&*session.cluster, session.lanes.len())).collect();
         assert_eq!(clusters, [("a", 2), ("b", 2)]);
@@ -346,7 +352,7 @@ mod tests {
                 SpecExecution { is_serial, ..ran(0, 1, 10, 20) },
                 SpecExecution { is_serial: true, ..ran(1, 1, 20, 50) },
             ];
-            let phases = &session_timelines(&target, &executions)[0].phases;
+            let phases = &session_timelines("", Some(&target), &executions)[0].phases;
             assert_eq!(
                 (phases.parallel / SECOND, phases.serial / SECOND, phases.serial_specs),
                 expected
@@ -358,7 +364,7 @@ mod tests {
     fn without_report_counts_overlapping_specs_get_separate_lanes() {
         let target = target(&json!([{"session": 0, "cluster": "a", "lost": null}]));
         let executions = [ran(0, 1, 0, 9), ran(1, 1, 3, 5), ran(2, 1, 5, 7)];
-        let timelines = session_timelines(&target, &executions);
+        let timelines = session_timelines("", Some(&target), &executions);
         assert_eq!((timelines.len(), &*timelines[0].cluster), (1, "a, b"));
         let lanes: Vec<usize> = timelines[0].lanes.iter().map(|lane| lane.ran.len()).collect();
         assert_eq!(lanes, [1, 2, 0], "the last one is that of the lost attempt");

@@ -1,22 +1,13 @@
 //! The commands that a summary suggests for the failures of a run.
 
 use multibeam_html::document::Block;
+use multibeam_html_report::commands::Commands;
 use multibeam_model::spec_text::matches_query;
 use multibeam_reader::plugins::is_plugin_test;
-use multibeam_reader::{Run, RunResults, Test, TestRole};
-use multibeam_runs::paste::{RunAt, format_command, rerun_args};
+use multibeam_reader::{Run, Test, TestRole};
 
 /// The minimum length of a suggested `--spec` value. A shorter one would not identify the spec to a reader.
 const MIN_SELECTOR_LEN: usize = 12;
-
-/// Suggests commands for the run with these files.
-#[derive(Clone, Copy, Debug)]
-pub struct Commands<'a> {
-    /// The files of the run.
-    pub files: &'a RunResults,
-    /// Where the commands find the run.
-    pub location: RunAt<'a>,
-}
 
 /// The specs that `--rerun-failed` selects. Those that a stop has interrupted are for `--resume`.
 pub(crate) fn rerunnable(results: &Run) -> impl Iterator<Item = &Test> {
@@ -26,29 +17,17 @@ pub(crate) fn rerunnable(results: &Run) -> impl Iterator<Item = &Test> {
     })
 }
 
-impl Commands<'_> {
-    /// The commands that print the logs of all failed specs, and that run them again.
-    pub(crate) fn for_all(self) -> [Block; 2] {
-        [
-            Block::Command(
-                "logs",
-                format_command(&["logs", &self.files.summary.run, "--failed"], self.location),
-            ),
-            Block::Command("rerun", self.rerun(&[])),
-        ]
-    }
+/// The commands that print the logs of all failed specs, and that run them again.
+pub(crate) fn for_all(commands: &Commands) -> Vec<Block> {
+    vec![
+        Block::Command("logs", commands.logs_of_failed()),
+        Block::Command("rerun", commands.rerun_all()),
+    ]
+}
 
-    /// The command that runs one of the `failed` specs again.
-    pub(crate) fn for_one(self, spec: &str, failed: &[&str]) -> Block {
-        Block::Command("rerun", self.rerun(&["--spec", spec_selector(spec, failed)]))
-    }
-
-    fn rerun(self, more: &[&str]) -> String {
-        format_command(
-            &[&rerun_args(&self.files.summary, &self.files.directory), more].concat(),
-            self.location,
-        )
-    }
+/// The command that runs one of the `failed` specs again.
+pub(crate) fn for_one(commands: &Commands, spec: &str, failed: &[&str]) -> Block {
+    Block::Command("rerun", commands.rerun_spec(spec_selector(spec, failed)))
 }
 
 /// A value for `--spec` that selects only `spec` among the `failed` specs: the last few words before its trailing

@@ -10,13 +10,16 @@ use multibeam_reader::attempt::Attempt;
 use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
 use multibeam_reader::message::Likeness;
 use multibeam_reader::{FailureKind, Outcome, Run, TargetRun, Test, TestRole};
-use multibeam_run_format::status::SUITE_NODE;
-use multibeam_run_format::summary::{RunState, SpecResultCounts, Summary};
-use multibeam_runs::page::{describe_failed_step, state_of};
+
+use multibeam_html_report::commands::Commands;
+use multibeam_html_report::page::formatting::{describe_failed_step, state_of};
+use multibeam_run_format::summary::{
+    FailureEnding, FailureSubject, ListedFailure, RunState, SpecResultCounts, Summary,
+};
 use multibeam_text::message::headline;
 use multibeam_text::{Role, count, join_with_and};
 
-use crate::commands::{Commands, rerunnable};
+use crate::commands::{for_all, for_one, rerunnable};
 
 /// Up to this many failed specs each get the command that reruns only them.
 const MAX_RERUN_COMMANDS: usize = 5;
@@ -28,7 +31,7 @@ pub type LogUrl<'a> = &'a dyn Fn(usize, &str) -> String;
 pub struct Failures<'a> {
     summary: &'a Summary<'a>,
     results: &'a Run,
-    commands: Option<Commands<'a>>,
+    commands: Option<&'a Commands>,
     log_url: Option<LogUrl<'a>>,
     /// For each target, whether it has more than one cluster.
     several_clusters: Vec<bool>,
@@ -43,45 +46,56 @@ pub fn results_from_status(summary: &Summary<'_>, results: &Run) -> Option<Run> 
         let is_stale = matches!(summary.state, RunState::Running | RunState::Died)
             && (passed, failed, interrupted) != (counts.passed, counts.failed, counts.interrupted);
         let has_failures = target.tests.iter().any(|test| test.failed_attempt().is_some());
-        (!is_stale && (has_failures || summary.status.targets[index].failures.is_empty()))
+        (!is_stale && (has_failures || summary.targets[index].failures.is_empty()))
             .then_some(target)
     };
     if (0..summary.targets.len()).all(|index| current(index).is_some()) {
         return None;
     }
     let mut run = Run::default();
-    for (index, status) in summary.status.targets.iter().enumerate() {
-        let mut target = current(index).cloned().unwrap_or_default();
-        let mut occurrences: BTreeMap<&str, u32> = BTreeMap::new();
-        for failure in if current(index).is_some() { &[] } else { &status.failures[..] } {
-            let outcome = match failure.state {
-                _ if summary.is_interrupted(index, failure) => Outcome::Interrupted,
-                state if failure.lost => Outcome::Failed { state, kind: FailureKind::Lost },
-                state => Outcome::failure(state),
-            };
-            let role = if is_suite_node(&failure.spec) { TestRole::Setup } else { TestRole::Test };
-            let mut test =
-                Test::new(failure.spec.clone(), role, outcome).with_failure(&failure.message, None);
-            if role == TestRole::Test {
-                test.occurrence = *occurrences
-                    .entry(&failure.spec)
-                    .and_modify(|number| *number += 1)
-                    .or_insert(1);
-            }
-            target.tests.push(test);
-        }
-        target.name.clone_from(&status.name);
+    for (index, listed) in summary.targets.iter().enumerate() {
+        let mut target = current(index).cloned().unwrap_or_else(|| {
+            let mut target = TargetRun::default();
+            target.tests = listed_tests(&listed.failures);
+            target
+        });
+        target.name.clone_from(&listed.name);
         run.targets.push(target);
     }
     Some(run)
 }
 
-/// Whether `name` is a suite node: a Ginkgo set-up or teardown hook such as `SynchronizedAfterSuite` or
-/// `DeferCleanup (Suite)`.
-fn is_suite_node(name: &str) -> bool {
-    [SUITE_NODE, FailedProcess::NAME].contains(&name)
-        || name.ends_with("(Suite)")
-        || name.ends_with("Suite") && !name.contains(' ')
+/// The failures as tests, named as in a report. A suite node has an attempt for each of its processes.
+fn listed_tests(failures: &[ListedFailure]) -> Vec<Test> {
+    let mut tests: BTreeMap<String, Vec<Test>> = BTreeMap::new();
+    for ListedFailure { subject, name, state, ending, message } in failures {
+        let outcome = match ending {
+            FailureEnding::Failed => Outcome::failure(*state),
+            FailureEnding::Lost => Outcome::Failed { state: *state, kind: FailureKind::Lost },
+            FailureEnding::Interrupted => Outcome::Interrupted,
+        };
+        let (name, role) = match subject {
+            FailureSubject::Spec => (name.clone(), TestRole::Test),
+            FailureSubject::SuiteNode(text) => {
+                (format!("[{name}] {text}").trim_end().to_owned(), TestRole::Setup)
+            }
+            FailureSubject::Process => (name.clone(), TestRole::Setup),
+        };
+        let mut test = Test::new(name.clone(), role, outcome).with_failure(message, None);
+        let namesakes = tests.entry(name).or_default();
+        if let Some(node) =
+            namesakes.iter_mut().find(|other| role == TestRole::Setup && other.role == role)
+        {
+            node.attempts.append(&mut test.attempts);
+            if test.has_failed() {
+                node.outcome = test.outcome;
+            }
+        } else {
+            test.occurrence += namesakes.last().map_or(0, |last| last.occurrence);
+            namesakes.push(test);
+        }
+    }
+    tests.into_values().flatten().collect()
 }
 
 impl<'a> Failures<'a> {
@@ -89,7 +103,7 @@ impl<'a> Failures<'a> {
     pub fn new(
         summary: &'a Summary<'a>,
         results: &'a Run,
-        commands: Option<Commands<'a>>,
+        commands: Option<&'a Commands>,
         log_url: Option<LogUrl<'a>>,
     ) -> Self {
         let has_several = |target: &TargetRun| {
@@ -99,7 +113,7 @@ impl<'a> Failures<'a> {
         let mut several_clusters = Vec::from_iter(results.targets.iter().map(has_several));
         for (flag, target) in several_clusters
             .iter_mut()
-            .zip(commands.iter().flat_map(|commands| &commands.files.summary.targets))
+            .zip(summary.record.iter().flat_map(|record| &record.targets))
         {
             *flag |= target.clusters.len() > 1;
         }
@@ -113,8 +127,7 @@ impl<'a> Failures<'a> {
     /// The groups that are shown. Specs that a cancel has interrupted are only counted.
     pub(crate) fn groups(&self) -> Vec<FailureGroup<'a>> {
         let mut groups = self.results.failure_groups();
-        groups
-            .retain(|group| group.key != GroupKey::Interrupted || !self.summary.status.cancelling);
+        groups.retain(|group| group.key != GroupKey::Interrupted || !self.summary.is_cancelled);
         groups
     }
 
@@ -130,7 +143,7 @@ impl<'a> Failures<'a> {
             self.title(&groups),
             vec![Block::Cards(cards.collect())],
         )];
-        if interrupted > 0 && self.summary.status.cancelling {
+        if interrupted > 0 && self.summary.is_cancelled {
             let words = format!(
                 "{} interrupted by {}",
                 count(interrupted, "spec"),
@@ -154,7 +167,7 @@ impl<'a> Failures<'a> {
         let title = format!("{} passed after a failed attempt", count(flakes.len(), "spec"));
         blocks.push(Block::Section("flakes", title, vec![Block::List(flakes)]));
         if let Some(commands) = self.commands.filter(|_| !failed.is_empty()) {
-            blocks.push(Block::Section("next", "next steps".to_owned(), commands.for_all().into()));
+            blocks.push(Block::Section("next", "next steps".to_owned(), for_all(commands)));
         }
         blocks
     }
@@ -240,7 +253,7 @@ impl<'a> Failures<'a> {
             blocks.extend(
                 failed
                     .contains(&&*first.test.name)
-                    .then(|| commands.for_one(&first.test.name, failed)),
+                    .then(|| for_one(commands, &first.test.name, failed)),
             );
         }
         Card { id: format!("failure-{number}"), state: state_of(outcome), heading, blocks }

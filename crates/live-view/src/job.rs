@@ -1,19 +1,21 @@
 //! The summary of a run in Markdown, for a ticket or a job of GitHub Actions, and the annotations of such a job. Both put
 //! the reasons for a failed run first.
 
-use crate::commands::Commands;
 use crate::failures::{Failures, results_from_status};
 use crate::summary::ALL_IN_REPORT;
 use multibeam_html::State;
 use multibeam_html::document::{Block, Document, Phrase};
+use multibeam_html_report::clusters::ClusterBreakdown;
+use multibeam_html_report::commands::Commands;
+use multibeam_html_report::findings::HtmlReport;
+use multibeam_html_report::triage::triage_document;
 use multibeam_reader::groups::{Failure, FailureGroup};
-use multibeam_runs::page::{ClusterBreakdown, HtmlReport, triage_document};
 use multibeam_text::message::excerpt;
 use multibeam_text::{Role, count};
 
 use multibeam_model::outcome::Verdict;
+use multibeam_run_format::Conclusion;
 use multibeam_run_format::summary::{RunState, Summary};
-use multibeam_run_format::{Conclusion, RunJson};
 use multibeam_shards::Shard;
 use multibeam_text::github::{escape_message, escape_property};
 use multibeam_text::{fit_to_width, sanitize_line, sanitize_lines, truncate_to_bytes};
@@ -33,13 +35,8 @@ const MESSAGE_LINES: usize = 12;
 const MAX_TEXT_BYTES: usize = 2000;
 
 /// The summary in Markdown: the verdict, the causes and failures, flakes and known failures, and the counts.
-pub fn summary_markdown(
-    summary: &Summary<'_>,
-    report: &HtmlReport,
-    commands: Commands<'_>,
-) -> String {
-    let run = &commands.files.summary;
-    let mut blocks = vec![Block::Verdict(State::Missing, Phrase::words(headline(run, summary)))];
+pub fn summary_markdown(summary: &Summary<'_>, report: &HtmlReport, commands: &Commands) -> String {
+    let mut blocks = vec![Block::Verdict(State::Missing, Phrase::words(headline(summary, report)))];
     blocks.extend(summary.state_explanation().map(|remark| Block::note(Role::Plain, remark)));
     for (target, cause) in incomplete_targets(summary) {
         blocks.push(Block::Paragraph(
@@ -57,8 +54,8 @@ pub fn summary_markdown(
         Failures::new(summary, fallback.as_ref().unwrap_or(&report.results), Some(commands), None)
             .blocks(),
     );
-    blocks.push(Block::names(run.notes.iter().map(ToString::to_string)));
-    if !run.targets.is_empty() {
+    if let Some(run) = &summary.record {
+        blocks.push(Block::names(run.notes.iter().map(ToString::to_string)));
         let words =
             Phrase::words("all details are in `index.html` of run ").quote(&run.run).and(".");
         blocks.push(Block::Paragraph(Role::Plain, words));
@@ -68,7 +65,7 @@ pub fn summary_markdown(
 
 /// Workflow commands that annotate the job with its failures, known failures last. The annotations are errors, or
 /// warnings if the job passes.
-pub fn job_annotations(run: &RunJson, summary: &Summary<'_>, report: &HtmlReport) -> String {
+pub fn job_annotations(summary: &Summary<'_>, report: &HtmlReport) -> String {
     let conclusion = summary.conclusion.as_ref();
     let level = if conclusion.is_some_and(Conclusion::has_passed) { "warning" } else { "error" };
     let known_failure_report =
@@ -106,12 +103,18 @@ pub fn job_annotations(run: &RunJson, summary: &Summary<'_>, report: &HtmlReport
     let mut annotations =
         Vec::from_iter(causes.chain(incomplete).chain(failing).take(MAX_ANNOTATIONS));
     if annotations.is_empty() && summary.verdict != Some(Verdict::Passed) {
-        let reasons = match conclusion.filter(|_| run.verdict == Some(Verdict::Passed)) {
+        let record = summary.record.as_ref();
+        let have_tests_passed = record.is_some_and(|run| run.verdict == Some(Verdict::Passed));
+        let reasons = match conclusion.filter(|_| have_tests_passed) {
             Some(conclusion) => conclusion.reasons(),
-            None => run.not_certifiable.iter().map(ToString::to_string).collect(),
+            None => record
+                .iter()
+                .flat_map(|run| &run.not_certifiable)
+                .map(ToString::to_string)
+                .collect(),
         };
         annotations.push((
-            headline(run, summary),
+            headline(summary, report),
             sanitize_lines(truncate_to_bytes(&reasons.join("\n"), MAX_TEXT_BYTES)),
         ));
     }
@@ -121,8 +124,9 @@ pub fn job_annotations(run: &RunJson, summary: &Summary<'_>, report: &HtmlReport
     annotations.iter().map(format_annotation).collect()
 }
 
-fn headline(run: &RunJson, summary: &Summary<'_>) -> String {
-    let shard = run.targets.first().and_then(|target| Shard::from_labels(&target.labels));
+fn headline(summary: &Summary<'_>, report: &HtmlReport) -> String {
+    let shard =
+        report.results.targets.first().and_then(|target| Shard::from_labels(&target.labels));
     let subject = shard.map_or("The run".to_owned(), |shard| format!("Shard {shard}"));
     let verb = match summary.verdict {
         Some(Verdict::Passed | Verdict::Failed) => "",
@@ -135,13 +139,12 @@ fn headline(run: &RunJson, summary: &Summary<'_>) -> String {
 
 /// The targets in which specs were not run, and why.
 fn incomplete_targets(summary: &Summary<'_>) -> impl Iterator<Item = (String, String)> {
-    let targets = summary.status.targets.iter().zip(&summary.targets);
-    targets.filter(|(target, _)| target.verdict != Some(Verdict::Passed)).filter_map(
-        |(target, target_summary)| {
+    summary.targets.iter().filter(|target| target.verdict != Some(Verdict::Passed)).filter_map(
+        |target| {
             Some((
                 escape_and_fit(&target.name),
                 sanitize_line(truncate_to_bytes(
-                    &target_summary.cause.as_ref()?.to_string(),
+                    &target.cause.as_ref()?.to_string(),
                     MAX_TEXT_BYTES,
                 )),
             ))

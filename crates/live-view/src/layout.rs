@@ -5,14 +5,14 @@ pub mod running;
 pub mod target;
 
 use multibeam_html::short_duration;
+use multibeam_html_report::triage::triage_document;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
-use multibeam_run_format::summary::{RunState, Summary};
-use multibeam_runs::page::triage_document;
+use multibeam_run_format::summary::{RunState, Summary, resumed_suffix};
 
 use self::phrases::unresponsive_workers;
 use self::target::ProgressTable;
-use super::narrator::{queue_wait_text, resumed_suffix, verdict_role};
+use super::narrator::{queue_wait_text, verdict_role};
 use super::summary::{not_run_cause_lines, warning_lines};
 use crate::time::elapsed_between;
 use multibeam_text::{Line, Role, Style};
@@ -53,9 +53,9 @@ pub fn render_full_status(
 
 /// Divides the available rows among the header, the progress table, the running specs, and the warnings.
 fn arrange(summary: &Summary<'_>, now: Timestamp, width: usize, height: usize) -> Vec<Line> {
-    let status = &*summary.status;
+    let live = summary.live.as_deref();
     let mut lines = vec![header(summary, now, width)];
-    let mut problems = problem_lines(status, now);
+    let mut problems = live.map(|status| problem_lines(status, now)).unwrap_or_default();
     // `usize::MAX` means that there is no height limit.
     problems.truncate(match height {
         0..12 => 1,
@@ -65,7 +65,7 @@ fn arrange(summary: &Summary<'_>, now: Timestamp, width: usize, height: usize) -
 
     let table = ProgressTable::new(summary, now, width);
     let free_rows = height.saturating_sub(lines.len() + problems.len());
-    let specs = running::running_specs(status);
+
     // A third of the terminal is left for earlier output.
     let max_rows = (height / 3).saturating_mul(2);
     let detailed_height =
@@ -76,7 +76,10 @@ fn arrange(summary: &Summary<'_>, now: Timestamp, width: usize, height: usize) -
         lines.extend(table.compact(free_rows));
     }
     let free_rows = max_rows.saturating_sub(lines.len() + problems.len());
-    if summary.state.is_under_way() {
+    if summary.state.is_under_way()
+        && let Some(status) = live
+    {
+        let specs = running::running_specs(status);
         lines.extend(running::running_spec_lines(status, &specs, now, width, free_rows));
     }
     lines.append(&mut problems);
@@ -86,25 +89,24 @@ fn arrange(summary: &Summary<'_>, now: Timestamp, width: usize, height: usize) -
 /// The first line: the run's name and id on the left, and its time or outcome on the right. Details are dropped until
 /// the line fits.
 fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
-    let status = &*summary.status;
-    let name = if status.name.is_empty() { "run" } else { &status.name };
+    let name = if summary.name.is_empty() { "run" } else { &summary.name };
     let name = Line::styled(Role::Bold, name);
     let mut badges = Line::new();
-    if status.certified {
+    if summary.is_certified {
         badges.push(Role::Good, "  for certification");
     }
     if summary.state == RunState::Cancelling {
         badges.push(Role::Warn, &format!("  {}", summary.state));
     }
     let (elapsed, resumed) =
-        (short_duration(elapsed_between(status.started, now)), resumed_suffix(status));
+        (short_duration(elapsed_between(summary.started, now)), resumed_suffix(summary.is_resumed));
     let (full_time, brief_time) = match summary.state {
         RunState::Queued => {
             let full_time = format!("{} for {elapsed}", summary.state);
             (Line::styled(Role::Plain, &full_time), Line::styled(Role::Plain, &elapsed))
         }
         RunState::Running | RunState::Cancelling => {
-            let left = target::time_left(status, 0..status.targets.len(), now);
+            let left = target::time_left(summary, 0..summary.targets.len(), now);
             let brief_time = Line::styled(Role::Plain, &elapsed);
             (
                 brief_time.clone().with(Role::Dim, &format!(" elapsed{resumed}, {left} left")),
@@ -136,7 +138,7 @@ fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
         }
         line
     };
-    let id = Line::styled(Role::Dim, &format!("  {}", status.run));
+    let id = Line::styled(Role::Dim, &format!("  {}", summary.run));
     let choices = [
         (concat(&[&name, &id, &badges]), &full_time),
         (concat(&[&name, &badges]), &full_time),

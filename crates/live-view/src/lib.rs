@@ -5,14 +5,14 @@
 //! | [`layout`] | the state of a run in progress |
 //! | [`narrator`] | a note for each important event |
 //! | [`eta`] | the remaining time |
-//! | [`summary`], [`failures`], [`commands`] | the final summary of a run |
+//! | [`summary`], [`failures`] | the final summary of a run |
 //! | [`job`] | the job summary and annotations for GitHub Actions |
 //!
 //! Texts are computed from a status and a time, as [`Line`]s or strings. This crate prints nothing and reads no clock.
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
-pub mod commands;
+mod commands;
 pub mod eta;
 
 pub mod failures;

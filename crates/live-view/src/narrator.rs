@@ -9,7 +9,7 @@ use multibeam_model::ids::{ClusterId, GroupId, SessionId, TargetId};
 use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
 use multibeam_model::status::{QueueReason, RunStatus, UnresponsivePeriod};
 use multibeam_model::time::Timestamp;
-use multibeam_run_format::summary::{Interruption, SpecResultCounts};
+use multibeam_run_format::summary::{Interruption, TargetSummary};
 use multibeam_text::{count, without_colours};
 
 use crate::time::elapsed_between;
@@ -294,7 +294,10 @@ impl Narrator {
                 let subject = status.target_name(*target);
                 let mut text = verdict.to_string();
                 if let Some(target) = status.targets.get(target.0 as usize) {
-                    text += &format!(": {}", SpecResultCounts::within_run(status, target));
+                    text += &format!(
+                        ": {}",
+                        TargetSummary::from_live_status(status, target).describe_counts()
+                    );
                 }
                 let note = important_note(verdict_role(*verdict), &subject, text);
                 // Omit the cause for the last target, because the final summary follows immediately and includes it.
@@ -372,11 +375,6 @@ fn important_note(role: Role, subject: &str, text: String) -> Note {
     Note { lasting: true, role, subject: subject.to_owned(), text, more: Vec::new() }
 }
 
-/// The suffix for the elapsed time of a resumed run. That time counts from the resume, so that it excludes the pause.
-pub fn resumed_suffix(status: &RunStatus) -> &'static str {
-    multibeam_run_format::summary::resumed_suffix(status)
-}
-
 /// Describes what a queued run is waiting for.
 pub fn queue_wait_text(status: &RunStatus) -> Option<String> {
     let QueueReason { behind, cluster } = status.queued.as_ref()?;
@@ -389,7 +387,7 @@ pub fn ending_activity(status: &RunStatus) -> Option<&'static str> {
     let mut open = status.targets.iter().filter(|target| target.verdict.is_none()).peekable();
     let is_ending = open.peek().is_some()
         && open.all(|target| {
-            target.prepared && SpecResultCounts::from_live_status(target).not_run == 0
+            target.prepared && TargetSummary::from_live_status(status, target).counts.not_run == 0
         });
     is_ending.then_some("waiting for the suite's teardown, and for any evidence of failures")
 }

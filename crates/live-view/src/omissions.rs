@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_model::status::RunStatus;
-use multibeam_runs::page::HtmlReport;
+use multibeam_html_report::findings::HtmlReport;
 use multibeam_text::{count, fit_to_width, join_with_and, sanitize_line};
 
 use multibeam_text::{Line, Role};
@@ -15,7 +14,7 @@ const MAX_REASONS: usize = 10;
 const MAX_COLUMNS: usize = 160;
 
 /// Renders the skip reasons and unmatched filters.
-pub(super) fn lines(status: &RunStatus, report: &HtmlReport) -> Vec<Line> {
+pub(super) fn lines(report: &HtmlReport) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut unmatched: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (target, target_unmatched) in report.results.targets.iter().zip(&report.unmatched_filters) {
@@ -26,8 +25,11 @@ pub(super) fn lines(status: &RunStatus, report: &HtmlReport) -> Vec<Line> {
         if skipped.is_empty() {
             continue;
         }
-        let scope =
-            if status.targets.len() > 1 { format!(" in {}", target.name) } else { String::new() };
+        let scope = if report.results.targets.len() > 1 {
+            format!(" in {}", target.name)
+        } else {
+            String::new()
+        };
         lines.extend([
             Line::new(),
             Line::styled(Role::Bold, &format!("skipped themselves{scope}:")),
@@ -46,7 +48,7 @@ pub(super) fn lines(status: &RunStatus, report: &HtmlReport) -> Vec<Line> {
     }
     lines.extend((!unmatched.is_empty()).then(Line::new));
     for (sentence, targets) in unmatched {
-        let scope = if targets.len() < status.targets.len() {
+        let scope = if targets.len() < report.results.targets.len() {
             format!(" in {}", join_with_and(&targets))
         } else {
             String::new()

@@ -14,6 +14,15 @@ pub enum Evidence {
     /// It shows a failure.
     #[serde(rename = "failed")]
     Failure,
+    /// The work that produces it did not finish, so even its failures are not the whole answer.
+    #[serde(rename = "unfinished")]
+    Unfinished,
+    /// The input does not allow an answer.
+    #[serde(rename = "invalid")]
+    InvalidInput,
+    /// A disk, a network, or a cluster has failed.
+    #[serde(rename = "environment")]
+    BrokenEnvironment,
 }
 
 /// The answer of a judge. It can only be collected from the expected evidence, and no evidence at all is a gap.
@@ -31,7 +40,9 @@ impl Judgement {
         match self.0 {
             Evidence::Good => 0,
             Evidence::Failure => 1,
-            Evidence::Gap => 2,
+            Evidence::Gap | Evidence::Unfinished => 2,
+            Evidence::InvalidInput => 3,
+            Evidence::BrokenEnvironment => 4,
         }
     }
 }
@@ -50,14 +61,20 @@ impl FromIterator<Evidence> for Judgement {
 
 #[cfg(test)]
 mod tests {
-    use super::Evidence::{Failure, Gap, Good};
+    use super::Evidence::{BrokenEnvironment, Failure, Gap, Good, InvalidInput, Unfinished};
     use super::*;
 
     #[test]
     fn only_evidence_that_is_all_good_passes() {
-        for (evidence, status) in
-            [(&[][..], 2), (&[Good, Good], 0), (&[Good, Gap, Good], 2), (&[Gap, Failure, Good], 1)]
-        {
+        for (evidence, status) in [
+            (&[][..], 2),
+            (&[Good, Good], 0),
+            (&[Good, Gap, Good], 2),
+            (&[Gap, Failure, Good], 1),
+            (&[Failure, Unfinished], 2),
+            (&[Unfinished, InvalidInput], 3),
+            (&[BrokenEnvironment, InvalidInput], 4),
+        ] {
             assert_eq!(
                 Judgement::from_iter(evidence.to_vec()).exit_status(),
                 status,

@@ -175,8 +175,13 @@ impl TargetStatus {
 impl RefusedWorker {
     /// Describes the refusal in a sentence.
     pub fn text(&self, target: &str) -> String {
-        format!("worker {} cannot serve target {target}: {}", self.worker, self.reason)
+        describe_refusal(&self.worker, target, &self.reason)
     }
+}
+
+/// Says in a sentence why a worker cannot serve a target.
+pub fn describe_refusal(worker: &str, target: &str, reason: &str) -> String {
+    format!("worker {worker} cannot serve target {target}: {reason}")
 }
 
 /// An estimate of the remaining time.

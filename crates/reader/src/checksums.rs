@@ -98,12 +98,10 @@ pub fn checksums_list_run_json(directory: &Path) -> bool {
     Checksums::read(directory).is_ok_and(|checksums| checksums.files.contains_key(RUN_JSON))
 }
 
-/// Reads and verifies a JSON file of a run. The file is optional, unless it has a checksum.
-pub(crate) fn read_verified_json<T: DeserializeOwned>(
-    run_dir: &Path,
-    name: &str,
-) -> Result<Option<T>, ReadError> {
-    let (path, checksums) = (run_dir.join(name), Checksums::read(run_dir)?);
+/// Reads and verifies a small file of a run. The file is optional, unless it has a checksum.
+pub(crate) fn read_verified_file(run_dir: &Path, name: &str) -> Result<Option<Vec<u8>>, ReadError> {
+    let path = run_dir.join(name);
+    let checksums = Checksums::read(run_dir)?;
     if !path.is_file() {
         return if checksums.files.contains_key(name) {
             Err(ReadError::file(&path, FileError::Missing))
@@ -113,7 +111,16 @@ pub(crate) fn read_verified_json<T: DeserializeOwned>(
     }
     let bytes = read_file_with_limit(&path, MAX_SUMMARY_BYTES)?;
     checksums.compare(name, &bytes[..])?;
-    serde_json::from_slice(&bytes).map_err(|error| ReadError::file(&path, error))
+    Ok(Some(bytes))
+}
+
+/// Like [`read_verified_file`], for JSON.
+pub(crate) fn read_verified_json<T: DeserializeOwned>(
+    run_dir: &Path,
+    name: &str,
+) -> Result<Option<T>, ReadError> {
+    let Some(bytes) = read_verified_file(run_dir, name)? else { return Ok(None) };
+    serde_json::from_slice(&bytes).map_err(|error| ReadError::file(&run_dir.join(name), error))
 }
 
 /// Whether a file must not be missing: without it, a failed run could appear to have passed, or tests could vanish from

@@ -83,6 +83,9 @@ pub enum FileError {
     /// It is not a JSON object.
     #[error(transparent)]
     Json(#[from] serde_json::Error),
+    /// It has another format version.
+    #[error("expected format {expected}, found {found}")]
+    Format { expected: u32, found: u32 },
     /// A line of `go test -json` is damaged.
     #[error("line {line}: expected an event of `go test -json`")]
     Event { line: u64 },
@@ -172,6 +175,9 @@ impl ReadError {
     pub fn hint(&self) -> Option<&'static str> {
         Some(match self {
             Self::File { source: FileError::Summary(error), .. } => error.hint(),
+            Self::File { source: FileError::Format { .. }, .. } => {
+                "is it from another version of multibeam?"
+            }
             Self::NoSummary { .. } => "`multibeam results` writes the files of a run",
             Self::NoRuns { .. } | Self::NoTests { .. } => {
                 "results are JUnit files, JSON reports of Ginkgo, or the output of `go test -json`"

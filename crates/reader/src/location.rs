@@ -114,7 +114,7 @@ pub fn read_from_memory(name: &str, report: &MemorySource) -> Result<Run, ReadEr
 }
 
 /// Discards start times in the future, which would make the run the newest forever, and sets the modification time.
-fn sanitize_times(mut run: Run, path: &Path, now: Timestamp) -> Run {
+pub(crate) fn sanitize_times(mut run: Run, path: &Path, now: Timestamp) -> Run {
     let is_future = |time: &Option<Timestamp>| {
         time.is_some_and(|time| time.0.saturating_sub(TIME_ZONE_TOLERANCE) > now.0)
     };

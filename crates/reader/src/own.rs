@@ -3,7 +3,10 @@
 //! A run's directory has its plan (`expected.json`), its summary (`run.json`), hidden state files, and a subdirectory
 //! for each target (configuration under test).
 
+mod opened;
+mod stored;
 mod summary;
+mod triage;
 
 use crate::collect::SpecObserver;
 use multibeam_ginkgo::report::SpecSummary;
@@ -13,7 +16,6 @@ use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_run_dir::{Activity, Phase, is_liveness_observable, observe_phase, was_executed_in};
 use multibeam_run_format::expected::{
@@ -24,21 +26,22 @@ use multibeam_run_format::plugins::PLUGINS;
 use multibeam_run_format::summary::RunState;
 use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_text::decode;
-use serde::de::Error as _;
+
+pub use opened::{OwnRun, summarize_without_results};
 pub use summary::{TargetReport, assemble};
+pub use triage::read_triage;
 
 use crate::cases::FileResults;
 use crate::checksums::{Checksums, checksums_list_run_json, is_essential_file, read_verified_json};
 pub use crate::context::read_contexts;
 pub use crate::error::NoResultsReason;
-use crate::error::ReadError;
+use crate::error::{FileError, ReadError};
 use crate::files::read_file_with_limit;
 use crate::formats::{ginkgo, junit};
 use crate::limits::{MAX_EARLIER_REPORT_BYTES, MAX_EARLIER_RUNS, MAX_SUMMARY_BYTES};
 use crate::model::{Run, TargetRun};
-use crate::plugins;
 
-/// The files of a run of Multibeam.
+/// The files of a run of Multibeam, for those who write or examine them. To tell about a run, open an [`OwnRun`].
 #[derive(Clone, Debug)]
 pub struct RunResults {
     /// Where the files are.
@@ -87,9 +90,7 @@ pub(crate) fn has_results(directory: &Path) -> bool {
 pub fn read_expected_results(run_dir: &Path) -> Result<Option<ExpectedResults>, ReadError> {
     match read_verified_json::<ExpectedResults>(run_dir, EXPECTED_JSON)? {
         Some(ExpectedResults { format, .. }) if format != EXPECTED_JSON_FORMAT => {
-            let error = serde_json::Error::custom(format!(
-                "expected format {EXPECTED_JSON_FORMAT}, found {format}"
-            ));
+            let error = FileError::Format { expected: EXPECTED_JSON_FORMAT, found: format };
             Err(ReadError::file(&run_dir.join(EXPECTED_JSON), error))
         }
         expected => Ok(expected),
@@ -202,7 +203,8 @@ pub(crate) fn guess_targets(run: &Path) -> Vec<TargetRun> {
     let others = run.parent().map(runs_in).unwrap_or_default();
     let targets = others
         .iter()
-        .filter_map(|other| RunResults::try_in_directory(other.path()))
+        // A damaged sibling only makes the guess poorer. The run is incomplete in any case.
+        .filter_map(|other| RunResults::in_directory(other.path().to_owned()).ok())
         .flat_map(|other| other.summary.targets);
     let targets = targets.filter(|target| run.join(&target.dir).is_dir()).map(|target| {
         (target.dir, TargetRun { name: target.name, labels: target.labels, ..TargetRun::default() })
@@ -246,9 +248,16 @@ impl RunResults {
         Ok(Self { directory, summary })
     }
 
-    /// The run in a directory, if it has a valid run.json.
-    pub fn try_in_directory(directory: &Path) -> Option<Self> {
-        Self::in_directory(directory.to_owned()).ok()
+    /// The run in a directory, unless it has not written a `run.json`.
+    ///
+    /// # Errors
+    /// If that file is damaged, cannot be read, or is missing although the run's checksums list it.
+    pub fn find(directory: &Path) -> Result<Option<Self>, ReadError> {
+        if has_results(directory) {
+            Self::in_directory(directory.to_owned()).map(Some)
+        } else {
+            Ok(None)
+        }
     }
 
     /// The state of the run.
@@ -304,30 +313,6 @@ impl RunResults {
         assemble(&self.summary, reports, &self.directory, evidence)
     }
 
-    /// Adds the tests and verdicts of Sonobuoy plugins to the targets in the summary. This is only for display:
-    /// conformance certification depends on the Ginkgo suite alone.
-    #[must_use]
-    pub fn with_plugins(mut self) -> Self {
-        let mut is_damaged = false;
-        let add = |target: &TargetJson| {
-            let directory = self.directory.join(&target.dir);
-            let mut target = plugins::add_to_summary(&self.summary, target.clone(), &directory);
-            if self.verify_plugin_checksums(&target).is_err() {
-                is_damaged = true;
-                target.verdict = target.verdict.max(Some(Verdict::Incomplete));
-                target
-                    .cause
-                    .get_or_insert_with(|| "the results of a plugin are damaged".to_owned());
-            }
-            target
-        };
-        self.summary.targets = self.summary.targets.iter().map(add).collect();
-        if is_damaged {
-            self.summary.verdict = self.summary.verdict.max(Some(Verdict::Incomplete));
-        }
-        self
-    }
-
     /// Reads a target's report, or its JUnit file if only that was kept.
     fn report(
         &self,
@@ -365,7 +350,9 @@ impl RunResults {
         };
         let before = runs_in(results).into_iter().rev().filter(|run| run.name() < self.summary.run);
         let others = before
-            .filter_map(|run| Self::try_in_directory(run.path()))
+            // What lies before a run that cannot be read says nothing about when a failure began.
+            .map_while(|run| Self::find(run.path()).ok())
+            .flatten()
             .filter(|run| !run.summary.is_rerun_or_repeat());
         let runs_with_report_bytes = others.map(|other| {
             let reports = other.summary.targets.iter().filter(is_shared).filter_map(|target| {

@@ -239,12 +239,12 @@ fn incomplete_cause(record: &PluginJson) -> Option<String> {
     (!record.has_complete_results()).then(|| format!("{TEST_NAME_PREFIX}{}: {cause}", record.name))
 }
 
-/// Adds the tests and verdicts of the plugins in a target's directory to its summary.
+/// Adds the tests and verdicts of the plugins in a target's directory to its summary, and returns the plugins.
 pub(crate) fn add_to_summary(
     run: &RunJson,
-    mut target: TargetJson,
+    target: &mut TargetJson,
     directory: &Path,
-) -> TargetJson {
+) -> Vec<PluginJson> {
     let mut causes = Vec::from_iter(target.cause.take());
     let records = read_plugin_records(directory).unwrap_or_else(|_| {
         causes.push(format!("the {PLUGIN_JSON} of a plugin cannot be read"));
@@ -277,5 +277,5 @@ pub(crate) fn add_to_summary(
         }));
     }
     target.cause = (!causes.is_empty()).then(|| causes.join("; "));
-    target
+    records
 }

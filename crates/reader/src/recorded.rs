@@ -8,21 +8,21 @@ use std::collections::BTreeSet;
 use multibeam_model::Timestamp;
 use multibeam_model::outcome::Verdict;
 use multibeam_run_dir::{Activity, FinishingStep, Phase, is_liveness_observable, observe_phase};
+use multibeam_run_format::RunJson;
+use multibeam_run_format::conclusion::all_problems;
 use multibeam_run_format::expected::ExpectedResults;
 pub use multibeam_run_format::expected::{MatrixScope, RunFileOutline};
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_run_format::problem::{Problem, ProblemKind};
 use multibeam_run_format::run_json::timestamp_from_go;
-use multibeam_run_format::triage::{TRIAGE_JSON, Triage};
-use multibeam_run_format::{Conclusion, RunJson};
+use multibeam_run_format::triage::Triage;
 
-use crate::checksums::{ERROR_MARKER_FILE, read_verified_json};
 use crate::end::{IncompleteReason, TargetRunStatus};
 use crate::error::ReadError;
-use crate::location::{RunLocation, RunLocationKind};
+use crate::location::{RunLocation, RunLocationKind, sanitize_times};
 pub use crate::metadata::TargetRunMetadata;
 use crate::model::{Run, TargetRun};
-use crate::own::{RunResults, has_results, no_results_reason, read_expected_results};
+use crate::own::{OwnRun, no_results_reason, read_expected_results};
 use crate::plugins::is_plugin_test;
 
 /// Like [`RunLocation::read`], but also includes the targets that the run planned and has no results for. Those are
@@ -37,20 +37,12 @@ pub fn read_with_metadata(location: &RunLocation, now: Timestamp) -> Result<Run,
     let Some(expected) = expected else { return location.read(now) };
     let directory = RunDirectory::at(path);
     let phase = observe_phase(&directory);
-    let has_summary = has_results(path);
+    let own = OwnRun::find(path)?;
+    let has_summary = own.is_some();
     let mut run = Run { id: directory.name(), name: directory.name(), ..Run::default() };
-    if has_summary {
-        let mut triage: Triage = read_verified_json(path, TRIAGE_JSON)?.unwrap_or_default();
-        triage.problems.extend(
-            path.join(ERROR_MARKER_FILE).exists().then(|| Problem::new(ProblemKind::JobError)),
-        );
-        run = location.read(now)?;
-        apply_metadata(
-            &mut run,
-            &expected,
-            &RunResults::in_directory(path.clone())?.with_plugins().summary,
-            triage,
-        );
+    if let Some(own) = own {
+        run = sanitize_times(own.files.read(), path, now);
+        apply_metadata(&mut run, &expected, &own.record, &own.triage);
     } else {
         run.started = Some(timestamp_from_go(&expected.created).min(now));
         add_expected_targets(&mut run, &expected);
@@ -86,7 +78,7 @@ pub fn apply_metadata(
     run: &mut Run,
     expected: &ExpectedResults,
     summary: &RunJson,
-    triage: Triage,
+    triage: &Triage,
 ) {
     add_expected_targets(run, expected);
     for (target, json) in run.targets.iter_mut().zip(&summary.targets) {
@@ -102,17 +94,15 @@ pub fn apply_metadata(
     };
     let is_run_incomplete_but_no_target =
         summary.verdict > Some(Verdict::Failed) && !run.targets.iter().any(is_unfinished);
-    // Force the verdict to `Failed`. With an incomplete verdict, the conclusion would not list the problems of the
-    // targets that did finish.
-    let conclusion =
-        Conclusion::new(&RunJson { verdict: Some(Verdict::Failed), ..summary.clone() }, triage);
+    let problems = all_problems(summary, triage);
     for target in run.targets.iter_mut().filter(|target| !is_unfinished(target)) {
         if is_run_incomplete_but_no_target {
             target.end = incomplete(format!("run {} is incomplete", summary.run));
         }
-        let problems = conclusion.triage().problems.iter();
-        for problem in
-            problems.filter(|problem| problem.target.is_empty() || problem.target == target.name)
+
+        for problem in problems
+            .iter()
+            .filter(|problem| problem.target.is_empty() || problem.target == target.name)
         {
             let text = Problem { target: String::new(), ..problem.clone() }.to_string();
             match problem.kind {
@@ -160,8 +150,7 @@ fn inexcusable_tests(target: &TargetRun) -> impl Iterator<Item = &String> {
 /// Adds an incomplete entry for each planned target that has no results, and attaches the run's metadata to all
 /// targets.
 fn add_expected_targets(run: &mut Run, expected: &ExpectedResults) {
-    let name = expected.name.as_ref().or(expected.run_file.as_ref().map(|file| &file.name));
-    run.given_name = name.cloned().or(run.given_name.take());
+    run.given_name = expected.run_name().cloned().or(run.given_name.take());
     let started = run.targets.iter().filter_map(|target| target.started).max();
     for (name, target) in &expected.targets {
         if run.targets.iter().all(|existing| existing.name != *name) {

@@ -20,9 +20,6 @@ use crate::triage::{
     UncheckedSkips,
 };
 
-/// The exit status for invalid input.
-const INVALID_INPUT_EXIT_STATUS: u8 = 3;
-
 /// A run's final result: whether its job passes, why not, and the findings about retries and known failures.
 ///
 /// A job passes only if every selected spec has a result, every suite has finished, and every failure is of a spec
@@ -47,46 +44,19 @@ impl Conclusion {
         if verdict > Verdict::Failed {
             triage.problems = vec![Problem::new(ProblemKind::Incomplete)];
         } else if triage.problems.iter().all(|problem| problem.kind != ProblemKind::LegacyMessage) {
-            let from_summary =
-                run.targets.iter().flat_map(|target| target_problems(run, target, &triage));
-            let all_problems: BTreeSet<Problem> =
-                from_summary.chain(triage.problems.iter().cloned()).collect();
-            let unchecked = run.targets.iter().filter(|target| target.may_fail_in_test_main());
-            let unchecked =
-                unchecked.map(|target| run.target_round(target).target).filter(|name| {
-                    triage.test_main_unchecked.contains(*name)
-                        && all_problems.iter().all(|problem| problem.target != *name)
-                });
-            let unchecked = BTreeSet::from_iter(unchecked.map(|name| Problem {
-                target: name.to_owned(),
-                ..Problem::new(ProblemKind::TestMainUnchecked)
-            }));
-            triage.problems = all_problems.union(&unchecked).cloned().collect();
+            triage.problems = all_problems(run, &triage);
         }
-        let has_problem = |kind| triage.problems.iter().any(|problem| problem.kind == kind);
         let has_known_failures =
             triage.known_failures.as_ref().is_some_and(|comparison| !comparison.matched.is_empty());
-        let specs = if verdict == Verdict::Failed && !has_known_failures {
-            Evidence::Failure
-        } else {
-            Evidence::Good
+        let specs = match verdict {
+            Verdict::Passed => Evidence::Good,
+            Verdict::Failed if has_known_failures => Evidence::Good,
+            Verdict::Failed => Evidence::Failure,
+            Verdict::Incomplete => Evidence::Unfinished,
+            Verdict::Environment => Evidence::BrokenEnvironment,
         };
-        let problems = triage.problems.iter().map(|problem| match problem.kind {
-            ProblemKind::FromOriginalRun | ProblemKind::TestMainUnchecked => Evidence::Gap,
-            _ => Evidence::Failure,
-        });
-        let judgement = Judgement::from_iter(problems.chain([specs]));
-        let exit_status = match verdict {
-            Verdict::Incomplete | Verdict::Environment => verdict.exit_status(),
-            _ if has_problem(ProblemKind::JobError) => Verdict::Environment.exit_status(),
-            _ if has_problem(ProblemKind::RerunSpecMissing)
-                || has_problem(ProblemKind::AllSkipped) =>
-            {
-                INVALID_INPUT_EXIT_STATUS
-            }
-            _ if has_problem(ProblemKind::TriageUnfinished) => Verdict::Incomplete.exit_status(),
-            _ => judgement.exit_status(),
-        };
+        let problems = triage.problems.iter().map(|problem| problem.kind.evidence());
+        let exit_status = problems.chain([specs]).collect::<Judgement>().exit_status();
         let targets: BTreeSet<&str> =
             run.targets.iter().map(|target| run.target_round(target).target).collect();
         if exit_status != 0 {
@@ -230,6 +200,24 @@ impl Conclusion {
         sections.retain(|section| !section.rows.is_empty() || !section.remarks.is_empty());
         sections
     }
+}
+
+/// The problems that `run.json` and the triage show, also those of a run that is incomplete.
+pub fn all_problems(run: &RunJson, triage: &Triage) -> Vec<Problem> {
+    let mut problems: BTreeSet<Problem> = triage.problems.iter().cloned().collect();
+    for target in &run.targets {
+        problems.extend(target_problems(run, target, triage));
+    }
+    for target in run.targets.iter().filter(|target| target.may_fail_in_test_main()) {
+        let name = run.target_round(target).target;
+        if triage.test_main_unchecked.contains(name)
+            && problems.iter().all(|problem| problem.target != name)
+        {
+            let unchecked = Problem::new(ProblemKind::TestMainUnchecked);
+            problems.insert(Problem { target: name.to_owned(), ..unchecked });
+        }
+    }
+    problems.into_iter().collect()
 }
 
 /// The problems that a target's entry in `run.json` shows, apart from known failures.

@@ -97,7 +97,12 @@ impl ExpectedResults {
         }
     }
 
-    /// A placeholder for a missing `run.json`: all targets are incomplete with this cause, and have no directory.
+    /// The run's name, or else that of its run file.
+    pub fn run_name(&self) -> Option<&String> {
+        self.name.as_ref().or(self.run_file.as_ref().map(|file| &file.name))
+    }
+
+    /// What a job without a `run.json` adds to a merge: all targets are incomplete with this cause, and have no directory.
     pub fn placeholder_summary(&self, run: String, cause: &str) -> RunJson {
         let verdict = Some(Verdict::Incomplete);
         let targets = self.targets.iter().map(|(name, target)| TargetJson {
@@ -107,9 +112,8 @@ impl ExpectedResults {
             cause: Some(cause.to_owned()),
             ..TargetJson::default()
         });
-        let name = self.name.as_ref().or(self.run_file.as_ref().map(|file| &file.name));
-        let (name, targets) = (name.cloned().unwrap_or_default(), targets.collect());
-        RunJson { name, verdict, targets, ..RunJson::new(run, self.created) }
+        let name = self.run_name().cloned().unwrap_or_default();
+        RunJson { name, verdict, targets: targets.collect(), ..RunJson::new(run, self.created) }
     }
 }
 

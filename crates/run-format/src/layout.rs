@@ -19,6 +19,9 @@ pub const MATRIX_JUNIT: &str = "junit_matrix.xml";
 /// stored in the results directory.
 pub const SPEC_JSON: &str = "spec.json";
 
+/// The file that marks a run as merged from others, and names them.
+pub const MERGED_JSON: &str = "merged.json";
+
 /// The log of a target, as a single run of the suite would have printed it.
 pub const E2E_LOG: &str = "e2e.log";
 

@@ -11,7 +11,7 @@
 pub mod archive;
 pub mod build;
 pub mod cause;
-mod conclusion;
+pub mod conclusion;
 pub mod context;
 mod error;
 pub mod expected;

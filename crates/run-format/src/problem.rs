@@ -4,6 +4,7 @@
 //! such a spec, or if it is stopped early. That error can mask a failure of Go's `TestMain`, which shows only in the
 //! exit status. To detect a masked failure, Multibeam reruns the process's other specs in a new process.
 
+use multibeam_model::judgement::Evidence;
 use std::fmt;
 
 use multibeam_model::round::Round;
@@ -73,6 +74,31 @@ pub enum ProblemKind {
     /// A problem that an earlier release stored only as a message.
     #[serde(rename = "stated")]
     LegacyMessage,
+}
+
+impl ProblemKind {
+    /// What a problem of this kind means for the judgement of its job.
+    pub(crate) fn evidence(self) -> Evidence {
+        match self {
+            Self::FromOriginalRun | Self::TestMainUnchecked => Evidence::Gap,
+            Self::Incomplete | Self::TriageUnfinished => Evidence::Unfinished,
+            Self::RerunSpecMissing | Self::AllSkipped => Evidence::InvalidInput,
+            Self::JobError => Evidence::BrokenEnvironment,
+            Self::SuiteNode
+            | Self::Process
+            | Self::MaskedByKnownFailure
+            | Self::MaskedByStop
+            | Self::Inseparable
+            | Self::Suite
+            | Self::Plugin
+            | Self::NoResult
+            | Self::Crash
+            | Self::CutShort
+            | Self::HeldBack
+            | Self::Failure
+            | Self::LegacyMessage => Evidence::Failure,
+        }
+    }
 }
 
 impl Problem {

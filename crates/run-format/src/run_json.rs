@@ -107,6 +107,9 @@ pub struct TargetJson {
     pub sessions: Vec<SessionJson>,
     /// Attempts to run specs that ended without a complete result, and why.
     pub lost_attempts: Vec<LostAttemptJson>,
+    /// The suite nodes that failed or were interrupted, in however many processes. Runs from before 0.10 only count them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub failed_nodes: BTreeSet<FailedNodeJson>,
     /// Suite processes that failed without reporting a failure.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_processes: Vec<FailedProcessJson>,
@@ -192,6 +195,18 @@ pub struct SpecStateJson {
     /// has excused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+}
+
+/// A suite node, and a state in which it has ended.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct FailedNodeJson {
+    /// Its type, such as `BeforeSuite`.
+    pub node: String,
+    /// Its own text, which only reporting nodes have.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub text: String,
+    /// How it ended.
+    pub state: SpecState,
 }
 
 /// A session: one Ginkgo run on one cluster.
@@ -454,6 +469,15 @@ pub fn timestamp_from_go(time: &GoTime) -> Timestamp {
 }
 
 impl RunJson {
+    /// The time of the last resume, if the target had started and not ended by then.
+    pub(crate) fn resume_during(&self, target: &TargetJson) -> Option<GoTime> {
+        let resumed = *self.resumed.last()?;
+        let had_started =
+            target.started.is_some_and(|started| started.cmp_instant(&resumed).is_lt());
+        let had_ended = target.ended.is_some_and(|ended| ended.cmp_instant(&resumed).is_le());
+        (had_started && !had_ended).then_some(resumed)
+    }
+
     /// Whether this is a run of `--repeat`.
     pub fn is_repeated(&self) -> bool {
         is_repeat_mode(self.mode.as_ref())

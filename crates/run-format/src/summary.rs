@@ -4,153 +4,165 @@
 //! the job (the `multibeam` invocation) passes. A *target* is one cluster configuration under test.
 
 mod counts;
+mod failure;
 mod interruption;
 mod state;
+mod target;
 #[cfg(test)]
 mod tests;
 
 use std::borrow::Cow;
-use std::fmt;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_model::Timestamp;
 use multibeam_model::outcome::{NotRunCause, Verdict};
-use multibeam_model::status::{Failure, RunStatus, TargetStatus};
+use multibeam_model::status::RunStatus;
 
 pub use self::counts::SpecResultCounts;
+pub use self::failure::{FailureEnding, FailureSubject, ListedFailure};
 pub use self::interruption::Interruption;
 pub use self::state::RunState;
+pub use self::target::{HaltCause, Refusal, TargetSummary, describe_failures_outside_of_specs};
 use crate::conclusion::Conclusion;
-use crate::run_json::{RunJson, STOPPED_CAUSE};
-use crate::status::final_status;
+use crate::run_json::{RunJson, STOPPED_CAUSE, timestamp_from_go};
 
-/// A snapshot of a run, for display.
-#[derive(Clone, Debug, PartialEq)]
+/// A snapshot of a run, for display. The default is a run of which nothing is known.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Summary<'a> {
+    /// The run's id.
+    pub run: String,
+    /// The run's name.
+    pub name: String,
     /// The run's lifecycle state.
     pub state: RunState,
     /// The verdict to display; `None` while the run is under way. If the tests passed but the job does not,
     /// [`Self::with_conclusion`] downgrades it.
     pub verdict: Option<Verdict>,
+    /// Whether all tests have ended or were given up. Final steps may remain.
+    pub have_tests_ended: bool,
     /// Whether the job passes, if that is known.
     pub conclusion: Option<Conclusion>,
-    /// The targets, in the same order as in `status`.
+    /// Whether the results can be certified. While the run is under way: whether it asks for that.
+    pub is_certified: bool,
+    /// Whether somebody has cancelled the run.
+    pub is_cancelled: bool,
+    /// When the run was created or last resumed; zero if that is unknown.
+    pub started: Timestamp,
+    /// Whether the run was resumed.
+    pub is_resumed: bool,
+    /// The time of the run's last activity. Files that were written before its end do not tell.
+    pub last_active: Option<Timestamp>,
+    /// The targets.
     pub targets: Vec<TargetSummary>,
+    /// The warnings among the run's events.
+    pub warnings: Vec<String>,
+    /// The inherited variables whose secrets were redacted from a suite's output.
+    pub redacted_variables: BTreeSet<String>,
     /// The command that resumes the run, if there is one.
     pub resume_command: Option<String>,
-    /// The details: names, messages, clusters, and running specs.
-    pub status: Cow<'a, RunStatus>,
-}
-
-/// A snapshot of a target, for display.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TargetSummary {
-    /// The target's spec counts.
-    pub counts: SpecResultCounts,
-    /// Why specs were not run, if any were not.
-    pub cause: Option<HaltCause>,
-    /// How long the target has run; `None` if it has not started, or the time of its last activity is unknown.
-    pub elapsed: Option<Duration>,
-    /// The estimated and the actual duration of the target's suite, once it has ended.
-    estimate: Option<(Duration, Duration)>,
-    interruption: Interruption,
-}
-
-/// Why a target did not run all of its specs.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum HaltCause {
-    /// The run was stopped. Events and statuses report this as [`NotRunCause::Cancelled`].
-    Stopped,
-    /// Any other cause.
-    Other(NotRunCause),
-}
-
-impl fmt::Display for HaltCause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Stopped => f.write_str(STOPPED_CAUSE),
-            Self::Other(cause) => cause.fmt(f),
-        }
-    }
+    /// The clusters, sessions, and running specs, if the run's coordinator has told them.
+    pub live: Option<Cow<'a, RunStatus>>,
+    /// The run's `run.json`, if the summary was made from it.
+    pub record: Option<RunJson>,
 }
 
 impl<'a> Summary<'a> {
     /// The summary of a run from its live status.
     pub fn from_live_status(status: Cow<'a, RunStatus>) -> Self {
-        let interruptions = status
-            .targets
-            .iter()
-            .map(|target| Interruption::from_live_status(&status, target))
-            .collect();
-        Self::new(RunState::from_status(&status), status, interruptions)
-    }
-
-    /// The summary of a run from its `run.json`. `live_status` is built from the run's events, and adds details that
-    /// the file lacks.
-    pub fn from_run_json(run: &RunJson, state: RunState, live_status: &RunStatus) -> Self {
-        let mut status = final_status(run, live_status);
-        if state.is_under_way() {
-            status.updated = status.updated.max(live_status.updated);
-        }
-        let interruptions =
-            run.targets.iter().map(|target| Interruption::from_run_json(run, target)).collect();
-        let mut summary = Self::new(state, Cow::Owned(status), interruptions);
-        // A target's time includes its plugins, which the estimate does not cover.
-        for (target, json) in summary.targets.iter_mut().zip(&run.targets) {
-            let seconds = json.planned.and_then(|planned| planned.actual_seconds);
-            let actual = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-            target.estimate =
-                target.estimate.map(|(expected, took)| (expected, actual.unwrap_or(took)));
-        }
-        summary
-    }
-
-    /// The summary of a run whose results are unavailable.
-    pub fn without_results(state: RunState, status: RunStatus) -> Self {
-        Self::new(state, Cow::Owned(status), Vec::new())
-    }
-
-    fn new(state: RunState, status: Cow<'a, RunStatus>, interruptions: Vec<Interruption>) -> Self {
-        let last_active_at = last_activity(&status);
-        let target = |(target, interruption): (&TargetStatus, Interruption)| TargetSummary {
-            counts: SpecResultCounts::from_status(target, &interruption),
-            cause: target.cause.clone().map(|cause| match cause {
-                NotRunCause::Cancelled if !status.cancelling && state != RunState::Ended => {
-                    HaltCause::Stopped
-                }
-                other => HaltCause::Other(other),
-            }),
-            elapsed: (target.ended.or(last_active_at))
-                .filter(|_| target.prepared)
-                .map(|until| duration_between(target.prepared_at, until)),
-            estimate: (target.planned.filter(|plan| !plan.is_guess()).zip(target.ended))
-                .map(|(plan, ended)| (plan.expected, duration_between(target.prepared_at, ended))),
-            interruption,
-        };
+        let targets =
+            status.targets.iter().map(|target| TargetSummary::from_live_status(&status, target));
         Self {
-            state,
-            verdict: status.verdict.filter(|_| !state.is_under_way()),
-            conclusion: None,
-            targets: status.targets.iter().zip(interruptions).map(target).collect(),
-            resume_command: None,
-            status,
+            run: status.run.clone(),
+            name: status.name.clone(),
+            state: RunState::from_status(&status),
+            verdict: status.verdict,
+            have_tests_ended: status.verdict.is_some(),
+            is_certified: status.certified,
+            is_cancelled: status.cancelling,
+            started: status.started,
+            is_resumed: status.resumed,
+            last_active: last_activity(&status),
+            targets: targets.collect(),
+            warnings: status.warnings.clone(),
+            redacted_variables: status.redacted_variables.clone(),
+            live: Some(status),
+            ..Self::default()
         }
     }
 
-    /// Attaches the conclusion, provided that the run has a verdict. Downgrades a `passed` verdict if the job does not
-    /// pass, or if `conclusion` is `None` because it could not be read.
-    #[must_use]
-    pub fn with_conclusion(mut self, conclusion: Option<Conclusion>) -> Self {
-        let job_verdict = match conclusion.as_ref().map(Conclusion::exit_status) {
-            Some(0) => Verdict::Passed,
-            Some(1) => Verdict::Failed,
-            _ => Verdict::Incomplete,
-        };
-        if self.verdict == Some(Verdict::Passed) && job_verdict != Verdict::Passed {
-            (self.verdict, self.status.to_mut().verdict) = (Some(job_verdict), Some(job_verdict));
+    /// The summary of a run from its `run.json`.
+    pub fn from_run_json(run: RunJson, state: RunState) -> Self {
+        let targets =
+            run.targets.iter().map(|target| TargetSummary::from_run_json(&run, target, state));
+        Self {
+            run: run.run.clone(),
+            name: run.name.clone(),
+            state,
+            verdict: if state.is_under_way() { None } else { run.verdict },
+            have_tests_ended: run.verdict.is_some(),
+            is_certified: run.not_certifiable.is_empty(),
+            is_cancelled: run.cancelled_by.is_some(),
+            started: timestamp_from_go(run.resumed.last().unwrap_or(&run.started)),
+            is_resumed: !run.resumed.is_empty(),
+            last_active: run.ended.as_ref().map(timestamp_from_go),
+            targets: targets.collect(),
+            record: Some(run),
+            ..Self::default()
         }
-        self.conclusion = conclusion.filter(|_| self.status.verdict.is_some());
+    }
+
+    /// Adds what only somebody who has watched the run knows: its warnings, and the messages of its failures.
+    #[must_use]
+    pub fn with_events(mut self, watched: &RunStatus) -> Self {
+        self.warnings.clone_from(&watched.warnings);
+        self.redacted_variables.clone_from(&watched.redacted_variables);
+        for (target, watched) in self.targets.iter_mut().zip(&watched.targets) {
+            let messages: BTreeMap<&String, &String> =
+                watched.failures.iter().map(|failure| (&failure.spec, &failure.message)).collect();
+            for failure in target.failures.iter_mut().filter(|failure| failure.message.is_empty()) {
+                failure.message = messages.get(&failure.name).copied().cloned().unwrap_or_default();
+            }
+        }
         self
+    }
+
+    /// Counts the times up to `now`, for files that a run has just written while it goes on.
+    #[must_use]
+    pub fn as_of(mut self, now: Timestamp) -> Self {
+        self.last_active = Some(now);
+        let recorded = self.record.iter().flat_map(|run| &run.targets);
+        for (target, recorded) in self.targets.iter_mut().zip(recorded) {
+            if let Some(started) = recorded.started.filter(|_| !target.has_ended) {
+                target.elapsed =
+                    Some(duration_between(timestamp_from_go(&started).max(self.started), now));
+            }
+        }
+        self
+    }
+
+    /// Attaches the conclusion, provided that the tests have ended. Downgrades a `passed` verdict if the job does not
+    /// pass.
+    #[must_use]
+    pub fn with_conclusion(mut self, conclusion: Conclusion) -> Self {
+        if self.verdict == Some(Verdict::Passed) && !conclusion.has_passed() {
+            self.verdict =
+                Some(if conclusion.is_complete() { Verdict::Failed } else { Verdict::Incomplete });
+        }
+        if self.have_tests_ended {
+            self.conclusion = Some(conclusion);
+        }
+        self
+    }
+
+    /// Whether specs or plugins may still run.
+    pub fn is_testing(&self) -> bool {
+        self.state.is_under_way() && !self.have_tests_ended
+    }
+
+    /// How many specs, suite nodes, and suite processes have failed or were lost, in all targets together.
+    pub fn failure_count(&self) -> usize {
+        self.targets.iter().flat_map(TargetSummary::real_failures).count()
     }
 
     /// Spec counts over all targets.
@@ -160,7 +172,7 @@ impl<'a> Summary<'a> {
 
     /// How long the run has taken since its start or its last resume, if that is known.
     pub fn elapsed(&self) -> Option<Duration> {
-        last_activity(&self.status).map(|until| duration_between(self.status.started, until))
+        self.last_active.map(|until| duration_between(self.started, until))
     }
 
     /// The verdict and the state together, such as `passed`, `running`, or `incomplete (stopped)`.
@@ -174,7 +186,7 @@ impl<'a> Summary<'a> {
 
     /// The verdict of a target, or else the state of the run.
     pub fn target_outcome_text(&self, target: usize) -> String {
-        let verdict = self.status.targets[target].verdict;
+        let verdict = self.targets[target].verdict;
         verdict.map_or_else(|| self.state.to_string(), |verdict| verdict.to_string())
     }
 
@@ -190,9 +202,10 @@ impl<'a> Summary<'a> {
 
     /// Whether the run ended early because a target had no usable cluster.
     pub fn has_lost_cluster(&self) -> bool {
-        let has_no_cluster =
-            |target: &TargetStatus| matches!(target.cause, Some(NotRunCause::NoCluster(_)));
-        self.state == RunState::Ended && self.status.targets.iter().any(has_no_cluster)
+        let has_no_cluster = |target: &TargetSummary| {
+            matches!(target.cause, Some(HaltCause::Other(NotRunCause::NoCluster(_))))
+        };
+        self.state == RunState::Ended && self.targets.iter().any(has_no_cluster)
     }
 
     /// Explains to users why the run is unfinished, and how to resume it. `None` for states that need no explanation.
@@ -218,42 +231,18 @@ impl<'a> Summary<'a> {
 
     /// Names the event that interrupted specs, for messages.
     pub fn interruption_cause(&self) -> &'static str {
-        if self.status.cancelling { "the cancellation" } else { "the stop" }
-    }
-
-    /// Whether an entry in a target's failures was merely interrupted, and so is not a real failure.
-    pub fn is_interrupted(&self, target: usize, failure: &Failure) -> bool {
-        self.targets[target].interruption.was_merely_interrupted(&failure.spec, failure.state)
-    }
-
-    /// The specs, suite nodes, and suite processes of a target that have failed or were lost.
-    pub fn failures(&self, target: usize) -> impl Iterator<Item = &Failure> {
-        let failures = self.status.targets[target].failures.iter();
-        failures.filter(move |failure| !self.is_interrupted(target, failure))
+        if self.is_cancelled { "the cancellation" } else { "the stop" }
     }
 }
 
-impl TargetSummary {
-    /// The estimated and the actual duration of the suite. `None` before its end, after a resume, and if the estimate is
-    /// a guess.
-    pub fn estimated_and_actual(&self) -> Option<(Duration, Duration)> {
-        self.estimate
-    }
-
-    /// Whether the text of the target's `cause` contains `message`.
-    pub fn is_caused_by(&self, message: &str) -> bool {
-        self.cause.as_ref().is_some_and(|cause| cause.to_string().contains(message))
-    }
-}
-
-/// The time of the run's last activity. `None` for a status built from the files of an unfinished run.
+/// The time of the last event, if there was one.
 fn last_activity(status: &RunStatus) -> Option<Timestamp> {
     Some(status.updated).filter(|time| *time != Timestamp::default())
 }
 
 /// The suffix for the elapsed time of a resumed run. That time counts from the resume, so that it excludes the pause.
-pub fn resumed_suffix(status: &RunStatus) -> &'static str {
-    if status.resumed { " since it was resumed" } else { "" }
+pub fn resumed_suffix(is_resumed: bool) -> &'static str {
+    if is_resumed { " since it was resumed" } else { "" }
 }
 
 /// The time from `from` to `to`; zero if `to` is earlier, because the clock was set back.

@@ -14,20 +14,16 @@ use multibeam_conformance::rules::Rule;
 use multibeam_conformance::{
     Evidence, Release, Request, Verdict, VerificationReport, claimed_release, verify_with,
 };
+use multibeam_html_report::findings::CertificationAnswer;
+use multibeam_html_report::input::ConformanceAnswer;
 use multibeam_model::tested_clusters::SEVERAL_BUILDS_REASON;
 use multibeam_model::{SpecState, outcome};
-use multibeam_reader::RunResults;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, REQUIRED_TESTS};
 use multibeam_run_format::run_json::SpecsJson;
 use multibeam_run_format::{Remark, RemarkKind, RunJson, TargetJson};
 use multibeam_shards::Shard;
 use multibeam_support::cache;
 use multibeam_support::clock::today;
-
-/// The headlines for the three possible answers.
-const CERTIFIABLE_HEADLINE: &str = "the results can be used for certification";
-const NOT_CERTIFIABLE_HEADLINE: &str = "the results cannot be used for certification";
-const UNKNOWN_HEADLINE: &str = "cannot tell whether the results can be used for certification";
 
 /// A setting of a run that rules out certification, whatever its results are.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -160,41 +156,36 @@ pub fn default_verification_request() -> Request {
     Request { today: Some(today()), ..Request::default() }
 }
 
-/// Whether one target of a run can be certified.
-#[derive(Clone, Debug)]
-pub struct CertificationAnswer {
-    /// The name of the target.
-    pub target: String,
-    /// `None` if the target's files cannot be read.
-    verification: Option<VerificationReport>,
+/// The answer that a verdict of `verify` gives.
+pub(crate) fn conformance_answer(verdict: Verdict) -> ConformanceAnswer {
+    match verdict {
+        Verdict::Verified => ConformanceAnswer::Yes,
+        Verdict::CouldNotTell => ConformanceAnswer::Unknown,
+        Verdict::NotVerified => ConformanceAnswer::No,
+    }
 }
 
-impl CertificationAnswer {
-    /// Whether the target can be certified.
-    pub fn is_certifiable(&self) -> bool {
-        self.verification
-            .as_ref()
-            .is_some_and(|verification| verification.verdict == Verdict::Verified)
-    }
-
-    /// The answer in a few words.
-    pub fn headline(&self) -> &'static str {
-        match self.verification.as_ref().map(|verification| verification.verdict) {
-            Some(Verdict::Verified) => CERTIFIABLE_HEADLINE,
-            Some(Verdict::NotVerified) => NOT_CERTIFIABLE_HEADLINE,
-            _ => UNKNOWN_HEADLINE,
-        }
-    }
-
-    /// The number of required tests that passed and, unless the target is certifiable, the reasons why not.
-    pub fn details(&self) -> Vec<String> {
-        match &self.verification {
-            Some(verification) => {
-                [vec![verification.describe_passed_tests()], verification.rejection_reasons()]
-                    .concat()
-            }
-            None => vec![format!("its {E2E_LOG} or {JUNIT} cannot be read")],
-        }
+/// The answer for a target. `verification` is `None` if its files cannot be read.
+fn answer_for(
+    target: &TargetJson,
+    verification: Option<VerificationReport>,
+) -> CertificationAnswer {
+    let target = target.name.clone();
+    let Some(verification) = verification else {
+        let details = vec![format!("its {E2E_LOG} or {JUNIT} cannot be read")];
+        return CertificationAnswer {
+            target,
+            answer: ConformanceAnswer::Unknown,
+            details,
+            uses_suite_list: false,
+        };
+    };
+    CertificationAnswer {
+        target,
+        answer: conformance_answer(verification.verdict),
+        details: [vec![verification.describe_passed_tests()], verification.rejection_reasons()]
+            .concat(),
+        uses_suite_list: verification.uses_suite_list(),
     }
 }
 
@@ -227,7 +218,7 @@ pub(crate) fn certification_answers(
     let answers = Vec::from_iter(ended_targets.map(|(target, precomputed)| {
         let verification =
             precomputed.or_else(|| verify_target(run, target, directory, &required_lists));
-        CertificationAnswer { target: target.name.clone(), verification }
+        answer_for(target, verification)
     }));
     if run.requests_certification() || answers.iter().any(CertificationAnswer::is_certifiable) {
         answers
@@ -253,14 +244,6 @@ fn verify_target(
     ))
 }
 
-/// Calls [`certification_answers`] for the run in `directory`. Plugin results do not affect certification.
-pub(crate) fn read_certification_answers(directory: &Path) -> Vec<CertificationAnswer> {
-    let results = RunResults::try_in_directory(directory);
-    results
-        .map(|results| certification_answers(&results.summary, directory, Vec::new()))
-        .unwrap_or_default()
-}
-
 /// Records in a run's summary which targets cannot be certified, and why. Reasons from an earlier call are replaced,
 /// because a more accurate list of required tests may be available now.
 pub fn record_certification_answers(run: &mut RunJson, directory: &Path) {
@@ -276,12 +259,12 @@ fn record_answers(run: &mut RunJson, answers: Vec<CertificationAnswer>) {
         let target = run.targets.iter().find(|target| target.name == answer.target);
         if let Some(target) = target.filter(|target| !has_fixed_obstacle(run, target)) {
             run.not_certifiable.retain(|reason| !reason.is_about(target));
-            let reason = format!("{}: {}", answer.headline(), answer.details().join("; "));
+            let reason = format!("{}: {}", answer.headline(), answer.details.join("; "));
             run.not_certifiable.extend(
                 (!answer.is_certifiable()).then(|| Remark::new(reason).about(&target.name)),
             );
         }
-        if answer.verification.as_ref().is_some_and(VerificationReport::uses_suite_list) {
+        if answer.uses_suite_list {
             run.notes
                 .push(Remark::required_tests_unknown(OFFICIAL_LIST_HINT).about(&answer.target));
         }

@@ -1,6 +1,7 @@
 //! Writes the checksums of a finished run's files, and removes checksums before files are regenerated from the ledger,
 //! the run's database.
 
+use multibeam_run_format::layout::MERGED_JSON;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -14,7 +15,7 @@ use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::expected::EXPECTED_JSON;
 use multibeam_run_format::layout::{MATRIX_JUNIT, RUN_JSON, TIMELINE};
 use multibeam_run_format::triage::TRIAGE_JSON;
-use multibeam_shards::{MERGED_JSON, SHARD_JSON};
+use multibeam_shards::SHARD_JSON;
 use multibeam_support::error::Error;
 use multibeam_support::files::{write_atomically, write_error, write_file};
 

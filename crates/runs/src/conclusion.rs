@@ -1,14 +1,13 @@
 //! Computes the conclusion of a run that another process executed. The conclusion says whether the CI job passes. It
 //! combines the test results with the triage, which classifies failures as flaky, consistent, or known.
 
-use std::path::Path;
-
 use multibeam_reader::RunResults;
-use multibeam_reader::checksums::ERROR_MARKER_FILE;
+use multibeam_reader::own::read_triage;
+
 use multibeam_run_dir::{Phase, RunDirOwner, observe_phase};
 use multibeam_run_format::Conclusion;
 use multibeam_run_format::layout::RunDirectory;
-use multibeam_run_format::problem::{Problem, ProblemKind};
+
 use multibeam_run_format::triage::Triage;
 use multibeam_support::error::Error;
 use multibeam_support::files::private_temp_dir;
@@ -21,23 +20,6 @@ use crate::request::RunRequest;
 use crate::triage::classify::{may_mask_test_main_failure, triage_results};
 use crate::triage::service_retries::ServiceRetries;
 use crate::triage::{repeat, triage_file};
-
-/// The conclusion from the files of a run.
-///
-/// # Errors
-/// When its `triage.json` is damaged.
-pub fn read_conclusion(results: &RunResults) -> Result<Conclusion, Error> {
-    let mut triage = triage_file::read_triage(&results.directory)?;
-    if results.directory.join(ERROR_MARKER_FILE).exists() {
-        triage.problems.push(Problem::new(ProblemKind::JobError));
-    }
-    Ok(Conclusion::new(&results.summary, triage))
-}
-
-/// The conclusion of the run in a directory, if it has results that can be read.
-pub(crate) fn conclusion_in(directory: &Path) -> Option<Conclusion> {
-    read_conclusion(&RunResults::try_in_directory(directory)?.with_plugins()).ok()
-}
 
 /// Computes the conclusion of a run on a coordinator service. The run's summary is usually enough. All result files are
 /// downloaded only if the triage needs them: for known failures, a rerun, retries, `--repeat`, or a possibly hidden
@@ -80,7 +62,7 @@ pub async fn update_triage_file(
     results: &RunResults,
     service: Option<&RunClient>,
 ) -> Result<(), Error> {
-    let previous = triage_file::read_triage(&results.directory)?;
+    let previous = read_triage(&results.directory)?;
     let request = match service {
         Some(client) if results.summary.ended.is_some() => RunRequest::fetch(client).await?,
         _ => None,

@@ -56,14 +56,15 @@ impl<'a> Destination<'a> {
         }
         let mut this =
             Self { directory: RunDirectory::at(path), notices: writer.notices, spare: None };
-        let Some(earlier) = read_summary(&this.directory) else { return Ok(this) };
+        let Some(earlier) = read_summary(&this.directory)? else { return Ok(this) };
         let (run, original) = match access {
             RunAccess::Service(client) => (client.run.clone(), earlier.run.clone()),
             RunAccess::Starting(run)
             | RunAccess::Running(run, _)
             | RunAccess::Finishing(run, _)
             | RunAccess::Idle(run) => (
-                read_summary(run).map_or_else(|| run.name(), |summary| summary.run),
+                // The copy is made from the ledger, so it can replace a damaged summary.
+                read_summary(run).ok().flatten().map_or_else(|| run.name(), |summary| summary.run),
                 run.results().join(&earlier.run).to_string_lossy().into_owned(),
             ),
         };
@@ -91,7 +92,7 @@ impl<'a> Destination<'a> {
     pub(crate) async fn lock(&self, run: &RunJson) -> Result<RunDirOwner, Error> {
         let lock = lock_output_dir(self.directory.path(), self.notices).await?;
         let claim = || read_limited(&self.claim(), MAX_CLAIM_BYTES);
-        match read_summary(&self.directory) {
+        match read_summary(&self.directory)? {
             Some(earlier) if earlier.run == run.run => return Ok(lock),
             Some(earlier) => self.remove_copy(&earlier, run)?,
             None if claim().is_ok_and(|id| id == run.run.as_bytes()) => {}

@@ -1,29 +1,31 @@
 //! Finds a run in a results directory, by its id or as the newest run.
 
+use multibeam_run_format::layout::MERGED_JSON;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use multibeam_reader::own::NoResultsReason;
-use multibeam_reader::{ReadError, RunResults, own};
+use multibeam_reader::{OwnRun, ReadError, RunResults, own};
 use multibeam_run_dir::{RunDirOwner, observe_phase, was_executed_in};
 use multibeam_run_format::RunJson;
 use multibeam_run_format::expected::ExpectedResults;
 use multibeam_run_format::layout::RunDirectory;
-use multibeam_shards::MERGED_JSON;
+
 use multibeam_support::error::Error;
 use multibeam_support::location::Location;
 use multibeam_support::notice::Notices;
 
-use crate::conclusion::conclusion_in;
 use crate::paste::{RunAt, format_command};
 use crate::request::RunRequest;
 use crate::run_directory;
 use crate::run_directory::DirectoryIdentity;
-use crate::summarize::summarize_directory;
 
-/// The summary of a run, if this version can read it.
-pub fn read_summary(run: &RunDirectory) -> Option<RunJson> {
-    RunResults::try_in_directory(run.path()).map(|results| results.summary)
+/// The `run.json` of a run, if it has written one.
+///
+/// # Errors
+/// When that file is damaged.
+pub fn read_summary(run: &RunDirectory) -> Result<Option<RunJson>, Error> {
+    Ok(RunResults::find(run.path())?.map(|results| results.summary))
 }
 
 /// Finds a run by its id or an id prefix; without one, the newest run.
@@ -50,12 +52,13 @@ fn newest_unfinished(results_dir: &Path, report_dir: Option<&Path>) -> Result<Ru
     let is_unfinished = |run: &RunDirectory| {
         own::no_results_reason(run).is_none() && !observe_phase(run).is_final()
     };
-    let has_lost_cluster =
-        || newer.last().is_some_and(|run| summarize_directory(run).has_lost_cluster());
-    let index = newer
-        .iter()
-        .rposition(is_unfinished)
-        .or_else(|| has_lost_cluster().then(|| newer.len() - 1));
+    let mut index = newer.iter().rposition(is_unfinished);
+    if index.is_none()
+        && let Some(newest) = newer.last()
+        && OwnRun::find(newest.path())?.is_some_and(|own| own.summary().has_lost_cluster())
+    {
+        index = Some(newer.len() - 1);
+    }
     let index = index.ok_or_else(|| {
         Error::input(format!("every run in {} has ended", results_dir.display()))
             .hint("to resume an incomplete run, give its id; a cancelled run also needs --force")
@@ -85,7 +88,7 @@ fn conflict_with_newer(
         };
         if holds(ExpectedResults::has_same_selection)
             || holds(ExpectedResults::may_be_same_job)
-                && !conclusion_in(run.path()).is_some_and(|end| end.has_passed())
+                && !OwnRun::in_directory(run.path()).is_ok_and(|own| own.conclusion.has_passed())
         {
             Some(format!("run {new} has replaced the unfinished run {old}"))
         } else if report_dir.is_some() && report_dir_of(run) == report_dir {
@@ -187,13 +190,14 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
         Err(error) if is_access_denied(&error) => {
             Err(Error::input(format!("only the owner of {path} can read its ledger")).hint(hint))
         }
-        Err(_) if directory.path().join(multibeam_shards::MERGED_JSON).exists() => {
-            Err(Error::input(format!("{path} was merged from other runs, and has no ledger"))
-                .hint("the output of its specs is in its e2e.log, and that of failed ones in its index.html"))
-        }
+        Err(_) if directory.path().join(MERGED_JSON).exists() => Err(Error::input(format!(
+            "{path} was merged from other runs, and has no ledger"
+        ))
+        .hint(
+            "the output of its specs is in its e2e.log, and that of failed ones in its index.html",
+        )),
         Err(_) if crate::plugin_records::plugin_plan_path(directory).exists() => {
-            Err(Error::input(format!("{path} has no ledger, because only plugins ran"))
-                .hint(hint))
+            Err(Error::input(format!("{path} has no ledger, because only plugins ran")).hint(hint))
         }
         Err(_) => Err(Error::input(format!("{path} has results, but no ledger"))
             .hint(format!("this run was executed on services, so use --endpoint; {hint}"))),

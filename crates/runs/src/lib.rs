@@ -24,6 +24,7 @@ pub mod last_runs;
 pub mod list;
 pub mod log;
 mod masked_failures;
+pub mod open;
 pub mod page;
 pub mod past;
 pub mod paste;
@@ -41,7 +42,7 @@ pub mod snapshots;
 pub mod status;
 pub mod stop;
 pub mod stored;
-pub mod summarize;
+
 pub mod timeline;
 pub mod triage;
 pub mod write;

@@ -1,7 +1,7 @@
 //! Lists the runs of a results directory or of a coordinator service.
 
 use multibeam_model::outcome::Verdict;
-use multibeam_model::status::RunStatus;
+
 use multibeam_proto::aggregator::v1::{RunRow, RunState as StateCode, Verdict as VerdictCode};
 use multibeam_proto::cancelled_runs::CancelledRuns;
 use multibeam_proto::coordinator::v1::ListRunsRequest;
@@ -17,7 +17,7 @@ use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 
 use crate::grpc::connect;
-use crate::summarize::summarize_directory;
+use crate::open::OpenedRun;
 
 /// A run in the list.
 #[derive(Debug)]
@@ -26,14 +26,16 @@ pub struct RunListEntry {
     pub summary: Summary<'static>,
     /// The run that this one is queued behind.
     pub queued_behind: Option<String>,
+    /// Why the run cannot be opened. Its state is then unknown.
+    pub error: Option<Error>,
 }
 
 /// A row of `multibeam runs --json`.
 impl Serialize for RunListEntry {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut row = serializer.serialize_map(None)?;
-        row.serialize_entry("run", &self.summary.status.run)?;
-        row.serialize_entry("name", &self.summary.status.name)?;
+        row.serialize_entry("run", &self.summary.run)?;
+        row.serialize_entry("name", &self.summary.name)?;
         row.serialize_entry("state", self.summary.state_for_runs_json())?;
         row.serialize_entry("verdict", &self.summary.verdict.map(|verdict| verdict.to_string()))?;
         row.serialize_entry("waitsFor", &self.queued_behind)?;
@@ -79,12 +81,23 @@ fn remote_entry(run: RunRow, is_cancelled: bool) -> RunListEntry {
         let code = VerdictCode::try_from(verdict).ok()?;
         Verdict::try_from(code).ok()
     });
-    let status = RunStatus { run: run.run, name: run.name, verdict, ..RunStatus::default() };
-    RunListEntry { summary: Summary::without_results(state, status), queued_behind: run.waits_for }
+    let summary = Summary {
+        run: run.run,
+        name: run.name,
+        state,
+        verdict: if state.is_under_way() { None } else { verdict },
+        have_tests_ended: verdict.is_some(),
+        ..Summary::default()
+    };
+    RunListEntry { summary, queued_behind: run.waits_for, error: None }
 }
 
 fn local_entry(directory: &RunDirectory) -> RunListEntry {
-    RunListEntry { summary: summarize_directory(directory), queued_behind: None }
+    let (summary, error) = match OpenedRun::in_directory(directory) {
+        Ok(opened) => (opened.summary, None),
+        Err(error) => (Summary { run: directory.name(), ..Summary::default() }, Some(error)),
+    };
+    RunListEntry { summary, queued_behind: None, error }
 }
 
 #[cfg(test)]
@@ -101,6 +114,6 @@ mod tests {
         assert_eq!(serde_json::json!(local_entry(&directory)), row);
         // The file may be missing.
         std::fs::remove_file(directory.name_file_path()).unwrap();
-        assert_eq!(local_entry(&directory).summary.status.name, "");
+        assert_eq!(local_entry(&directory).summary.name, "");
     }
 }

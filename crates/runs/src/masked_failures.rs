@@ -2,6 +2,7 @@
 //! status, so it is masked when the suite exits with an error anyway, because a spec failed or the run was stopped.
 //! Such failures are detected after the run has ended, so only `triage.json` records them.
 
+use multibeam_reader::own::read_triage;
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -14,12 +15,11 @@ use multibeam_run_format::run_json::FailedProcessJson;
 use multibeam_run_format::{Remark, RunJson, TargetJson};
 
 use crate::report_file::{ReportFile, write_matrix_junit, write_reports};
-use crate::triage::triage_file;
 
 /// Reads the target index and the reason of each masked failure.
 fn read_masked_failures(run: &RunJson, directory: &Path) -> Vec<(usize, String)> {
     // A damaged `triage.json` can be ignored here, because it is reported when Multibeam decides its own exit status.
-    let problems = triage_file::read_triage(directory).unwrap_or_default().problems;
+    let problems = read_triage(directory).unwrap_or_default().problems;
     let locate = |problem: Problem| {
         let is_affected = |target: &TargetJson| run.target_round(target).target == problem.target;
         let index = run.targets.iter().position(is_affected)?;

@@ -7,12 +7,11 @@ pub mod html_report;
 mod other_tools;
 mod run_data;
 
-use crate::certification::read_certification_answers;
 use std::path::{Path, PathBuf};
 
 use multibeam_files::OutputDir;
-use multibeam_html_report::page::render_standalone;
-use multibeam_reader::RunResults;
+use multibeam_html_report::page::render_report;
+use multibeam_reader::OwnRun;
 use multibeam_reader::own::is_from_other_tool;
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::layout::HTML_REPORT;
@@ -20,16 +19,12 @@ use multibeam_support::error::Error;
 use multibeam_support::files::write_file;
 use multibeam_support::notice::Notices;
 
-use crate::certification::certification_answers;
+use self::html_report::findings;
 use crate::checksums::{add_missing_checksums, has_final_checksums};
 use crate::paste::RunAt;
 use crate::run_json::add_failure_causes;
 
-pub use html_report::HtmlReport;
-pub use multibeam_html_report::clusters::ClusterBreakdown;
-pub use multibeam_html_report::page::formatting::{describe_failed_step, state_of};
-pub use multibeam_html_report::triage::triage_document;
-pub(crate) use run_data::failed_suite_nodes;
+pub use multibeam_html_report::findings::HtmlReport;
 
 /// Writes the HTML report of a run or of another tool's results, and returns its path. `run` defaults to the newest
 /// run.
@@ -49,14 +44,14 @@ pub fn write_html_report(
                 Some(html) => html,
                 None => {
                     let run = other_tools::load_report_data(path, notices)?;
-                    render_standalone(&run)
+                    render_report(&run)
                 }
             };
             (html, foreign_report_path(path))
         }
         None => {
-            let run_results = RunResults::open(results_dir, run)?;
-            (render_local_run(&run_results.directory)?, run_results.directory.join(HTML_REPORT))
+            let own = OwnRun::open(results_dir, run)?;
+            (render_local_run(&own)?, own.files.directory.join(HTML_REPORT))
         }
     };
     let path = output.map_or(default_path, Path::to_owned);
@@ -76,99 +71,83 @@ pub fn write_report_and_checksums(
     location: RunAt<'_>,
     notices: &Notices,
 ) -> HtmlReport {
-    let directory = dir_lock.path();
-    let path = directory.join(HTML_REPORT);
-    let Some(run_results) = RunResults::try_in_directory(directory) else {
-        return HtmlReport::default();
-    };
-    let report_data =
-        run_data::load(run_results.clone(), results_dir, location).and_then(|report_data| {
-            write_file(&path, run_data::render_html(&report_data, directory, false).as_bytes())
-                .map(|()| report_data)
-        });
-    let has_checksums = has_final_checksums(directory);
+    match OwnRun::find(dir_lock.path()) {
+        Ok(Some(own)) => write_report_of(&own, dir_lock, results_dir, location, notices),
+        Ok(None) => HtmlReport::default(),
+        Err(error) => {
+            announce_missing_report(error.into(), notices);
+            HtmlReport::default()
+        }
+    }
+}
+
+/// Like [`write_report_and_checksums`], for a run that is open.
+pub(crate) fn write_report_of(
+    own: &OwnRun,
+    dir_lock: &RunDirOwner,
+    results_dir: &Path,
+    location: RunAt<'_>,
+    notices: &Notices,
+) -> HtmlReport {
+    let path = dir_lock.path().join(HTML_REPORT);
+    let report_data = run_data::load(own, results_dir, location).and_then(|report_data| {
+        write_file(&path, render_report(&report_data.run).as_bytes()).map(|()| report_data)
+    });
+    let has_checksums = has_final_checksums(dir_lock.path());
     let report = match report_data {
         Ok(run_data::ReportData { run, verifications }) => {
-            let certification =
-                certification_answers(&run_results.summary, directory, verifications);
-            let report = HtmlReport::new(&run_results, run.results, certification, Some(path));
+            let report = findings(own, run.results, verifications, Some(path));
             if !has_checksums
-                && let Err(error) = add_failure_causes(dir_lock, &run_results.summary, &report)
+                && let Err(error) = add_failure_causes(dir_lock, &own.files.summary, &report)
             {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }
             report
         }
         Err(error) => {
-            let _ = notices.announce_error(error);
-            notices.note("the run has no HTML report (hint: `multibeam report` generates it)");
-            HtmlReport { page: None, ..read_report(&run_results.clone().with_plugins()) }
+            announce_missing_report(error, notices);
+            HtmlReport { page: None, ..read_report(own) }
         }
     };
     if !has_checksums
-        && run_results.summary.ended.is_some()
-        && let Err(error) = add_missing_checksums(dir_lock, &run_results)
+        && own.files.summary.ended.is_some()
+        && let Err(error) = add_missing_checksums(dir_lock, &own.files)
     {
         notices.note(format_args!("the files of the run have no checksums: {error}"));
     }
     report
 }
 
-/// Rewrites the HTML report of a run, and no other file.
-pub fn rewrite_html_report(dir_lock: &RunDirOwner) -> Result<(), Error> {
-    write_file(&dir_lock.path().join(HTML_REPORT), render_local_run(dir_lock.path())?.as_bytes())
+fn announce_missing_report(error: Error, notices: &Notices) {
+    let _ = notices.announce_error(error);
+    notices.note("the run has no HTML report (hint: `multibeam report` generates it)");
 }
 
-/// Renders the HTML report of the run in `directory`, whose parent is taken as the local results directory
-/// (`RunAt::Here`).
-fn render_local_run(directory: &Path) -> Result<String, Error> {
-    let results_dir = directory
-        .parent()
-        .filter(|parent| !parent.as_os_str().is_empty())
-        .unwrap_or(Path::new("."));
-    render_run_html(directory, results_dir, RunAt::Here(results_dir))
+/// Rewrites the HTML report of a run, and no other file.
+pub fn rewrite_html_report(dir_lock: &RunDirOwner) -> Result<(), Error> {
+    let html = render_local_run(&OwnRun::in_directory(dir_lock.path())?)?;
+    write_file(&dir_lock.path().join(HTML_REPORT), html.as_bytes())
+}
+
+/// Renders the HTML report of a run whose directory's parent is taken as the local results directory.
+fn render_local_run(own: &OwnRun) -> Result<String, Error> {
+    let parent = own.files.directory.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let results_dir = parent.unwrap_or(Path::new("."));
+    render_html(own, results_dir, RunAt::Here(results_dir))
 }
 
 /// Reads the HTML report's path, the failures, and their causes for a run that another process has finished.
-pub fn read_report(run_results: &RunResults) -> HtmlReport {
-    let path = Some(run_results.directory.join(HTML_REPORT)).filter(|path| path.is_file());
-    HtmlReport::new(
-        run_results,
-        run_results.read(),
-        read_certification_answers(&run_results.directory),
-        path,
-    )
+pub fn read_report(own: &OwnRun) -> HtmlReport {
+    let path = Some(own.files.directory.join(HTML_REPORT)).filter(|path| path.is_file());
+    findings(own, own.files.read(), Vec::new(), path)
 }
 
-/// Renders the HTML report of the run in a directory, without writing it.
-///
-/// # Errors
-/// When its results cannot be read.
-pub(crate) fn render_run_html(
-    directory: &Path,
-    results_dir: &Path,
-    location: RunAt<'_>,
-) -> Result<String, Error> {
-    render_html(directory, results_dir, location, false)
-}
-
-/// Renders the HTML report of a run. Set `is_running` if the files were just fetched from a run that is still in
-/// progress.
+/// Renders the HTML report of a run, without writing it.
 ///
 /// # Errors
 /// When the run's results cannot be read.
-pub fn render_html(
-    directory: &Path,
-    results_dir: &Path,
-    location: RunAt<'_>,
-    is_running: bool,
-) -> Result<String, Error> {
-    let run_results = RunResults::in_directory(directory.to_owned())?;
-    Ok(run_data::render_html(
-        &run_data::load(run_results, results_dir, location)?,
-        directory,
-        is_running,
-    ))
+pub fn render_html(own: &OwnRun, results_dir: &Path, location: RunAt<'_>) -> Result<String, Error> {
+    Ok(render_report(&run_data::load(own, results_dir, location)?.run))
 }
 
 /// The path of the HTML report for another tool's results: `path` plus `.html`. Nothing is written into the directories

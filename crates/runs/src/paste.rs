@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use multibeam_run_format::RunJson;
+use multibeam_html_report::commands::Commands;
+use multibeam_run_format::layout::MERGED_JSON;
+use multibeam_run_format::summary::Summary;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_support::location::Location;
 use multibeam_text::shell::{flag_with_value, quote_word};
@@ -28,6 +30,28 @@ impl<'a> RunAt<'a> {
 
 /// Formats a `multibeam` command for a run, with flags for the run's location unless that is the default.
 pub fn format_command(args: &[&str], run_at: RunAt<'_>) -> String {
+    shell_command(args) + &location_flags(run_at)
+}
+
+/// The commands for the failures of the run in `directory`. A merged run stores no settings, so its rerun gets a `FILE`
+/// placeholder: a kubeconfig for Kubernetes' suite, or a run file for any other suite.
+pub fn commands_for(summary: &Summary<'_>, directory: &Path, run_at: RunAt<'_>) -> Commands {
+    let mut rerun = vec!["run", "--rerun-failed", &summary.run];
+    if directory.join(MERGED_JSON).exists() {
+        let targets = summary.record.iter().flat_map(|run| &run.targets);
+        let is_kubernetes =
+            targets.flat_map(|target| &target.suite).any(|suite| suite.version.is_some());
+        rerun.extend([if is_kubernetes { "--kubeconfig" } else { "--file" }, "FILE"]);
+    }
+    Commands {
+        rerun: shell_command(&rerun),
+        logs: shell_command(&["logs", &summary.run]),
+        location: location_flags(run_at),
+    }
+}
+
+/// The flags for a run's location, each after a space.
+fn location_flags(run_at: RunAt<'_>) -> String {
     let env_var = |name: &str| std::env::var_os(name).map(PathBuf::from);
     let flags = match run_at {
         RunAt::Here(results) => {
@@ -46,7 +70,7 @@ pub fn format_command(args: &[&str], run_at: RunAt<'_>) -> String {
         "" => format!(" {flag}"),
         value => format!(" {}", flag_with_value(flag, value)),
     });
-    shell_command(args) + &flags.collect::<String>()
+    flags.collect()
 }
 
 /// A flag and its value. The value of a switch is empty.
@@ -93,21 +117,6 @@ fn shell_command(args: &[&str]) -> String {
         );
     }
     text
-}
-
-/// The arguments that rerun the failures of the run in `directory`. A merged run stores no settings, so a `FILE`
-/// placeholder is added: a kubeconfig for Kubernetes' suite, or a run file for any other suite.
-pub fn rerun_args<'a>(run: &'a RunJson, directory: &Path) -> Vec<&'a str> {
-    let mut args = vec!["run", "--rerun-failed", &run.run];
-    if directory.join(multibeam_shards::MERGED_JSON).exists() {
-        let is_kubernetes = run
-            .targets
-            .iter()
-            .flat_map(|target| &target.suite)
-            .any(|suite| suite.version.is_some());
-        args.extend([if is_kubernetes { "--kubeconfig" } else { "--file" }, "FILE"]);
-    }
-    args
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Composes and writes `run.json`, the summary of a run. It starts from the suite's summary, and adds whether the run
 //! was stopped, plugin results, failure causes, and certification.
 
+use multibeam_html_report::findings::HtmlReport;
 use std::fs;
 use std::io::Write as _;
 use std::path::Path;
@@ -12,7 +13,7 @@ use multibeam_run_format::RunJson;
 use multibeam_run_format::plugins::apply_plugin_verdicts;
 use multibeam_support::files::{WriteError, read_limited, write_atomically};
 
-use crate::page::html_report::HtmlReport;
+use crate::page::html_report::run_json_text;
 use crate::{certification, masked_failures, plugin_records};
 
 /// Builds a run's full summary from the suite's summary, the run's phase, and the other files in its directory.
@@ -67,7 +68,7 @@ pub(crate) fn add_failure_causes(
     report: &HtmlReport,
 ) -> std::io::Result<()> {
     let path = dir_lock.directory().run_json_path();
-    let text = report.run_json_text(summary)? + "\n";
+    let text = run_json_text(summary, report)? + "\n";
     let is_current = read_limited(&path, MAX_SUMMARY_BYTES as usize)? == text.as_bytes();
     if is_current { Ok(()) } else { write_atomically(&path, |out| out.write_all(text.as_bytes())) }
 }

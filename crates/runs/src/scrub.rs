@@ -99,7 +99,7 @@ fn scrub_run(run: &RunDirectory) -> ScrubOutcome {
 fn redact_summary(run: &RunDirectory, outcome: &mut ScrubOutcome) {
     // A `run.json` that does not match its checksum is redacted too. It gets no new checksum, so that the damage stays
     // detectable.
-    let verified_summary = read_summary(run);
+    let verified_summary = read_summary(run).ok().flatten();
     let write =
         if verified_summary.is_some() { write_with_checksum } else { write_without_checksum };
     let read_unverified = || {

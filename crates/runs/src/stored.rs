@@ -1,5 +1,6 @@
 //! Opens the ledger (the store of results) of a run whose process has exited, to generate result files from it.
 
+use multibeam_reader::own::read_triage;
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -195,7 +196,7 @@ fn copy_non_ledger_files(
     let to = dir_lock.path();
     fs::create_dir_all(to)?;
     remove_regenerated_checksums(dir_lock, &summary.run)?;
-    let copy_result = match triage::triage_file::read_triage(run_dir) {
+    let copy_result = match read_triage(run_dir) {
         Ok(original) => triage::triage_file::write_triage(dir_lock, summary, original),
         // The failure classification is unreadable. The reports can still be generated, but mark the classification as
         // unfinished so that the CI job does not count as passed.

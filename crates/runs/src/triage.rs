@@ -10,8 +10,6 @@ pub mod triage_file;
 
 use std::time::Duration;
 
-pub use triage_file::read_triage;
-
 /// The default limit on how many failed specs `--confirm-failures` retries.
 pub(crate) const DEFAULT_MAX_RETRIED_SPECS: u32 = 10;
 

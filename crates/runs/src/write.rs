@@ -1,17 +1,18 @@
 //! Writes a run's result files on demand. A command either asks the run's process to write them, or locks the directory
 //! and writes them itself.
 
+use crate::open::open_fetched;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use multibeam_files::files_below;
 use multibeam_proto::control::Empty;
-use multibeam_reader::RunResults;
 use multibeam_reader::checksums::CHECKSUMS_FILE;
 use multibeam_reader::own::{determine_run_state, is_from_other_tool};
+use multibeam_reader::{OwnRun, RunResults};
 use multibeam_run_dir::{Activity, Phase, RunDirOwner};
 use multibeam_run_format::layout::{HTML_REPORT, RunDirectory};
-use multibeam_run_format::summary::RunState;
+
 use multibeam_support::error::Error;
 use multibeam_support::files::copy_file;
 use multibeam_support::location::Location;
@@ -33,12 +34,10 @@ use crate::{fetch, files, page, timeline};
 /// The files of a run, as they were just written.
 #[derive(Debug)]
 pub struct ResultFiles {
-    /// The directory and the summary.
-    pub results: RunResults,
+    /// The run.
+    pub own: OwnRun,
     /// The HTML report, and why specs failed.
     pub report: HtmlReport,
-    /// The state of the run.
-    pub state: RunState,
 }
 
 /// Writes result files, the classification of failures, API coverage, and the HTML report.
@@ -161,13 +160,9 @@ impl ResultsWriter<'_> {
         .await?
         .full;
         files::fetch_worker_files(client, &summary, destination.path(), self.notices).await;
-        Ok(self
-            .add_derived_files(
-                RunResults { directory: destination.path().to_owned(), summary },
-                Some(client),
-                destination,
-            )
-            .await)
+        let results = RunResults { directory: destination.path().to_owned(), summary };
+        let open = |results: RunResults| open_fetched(&results.directory, results.summary);
+        self.add_derived_files(results, Some(client), destination, open).await
     }
 
     /// Regenerates the files from a run's ledger (its database). Without a ledger, the existing files are kept. If the
@@ -178,13 +173,9 @@ impl ResultsWriter<'_> {
         destination: Option<&Destination<'_>>,
     ) -> Result<ResultFiles, Error> {
         if destination.is_none() && !source_lock.directory().ledger().is_dir() {
-            return Ok(self
-                .add_derived_files(
-                    RunResults::in_directory(source_lock.path().to_owned())?,
-                    None,
-                    source_lock,
-                )
-                .await);
+            let results = RunResults::in_directory(source_lock.path().to_owned())?;
+            let open = |results| Ok(OwnRun::in_place(results)?);
+            return self.add_derived_files(results, None, source_lock, open).await;
         }
         let ledger = OfflineLedger::open_with_lock(source_lock, self.notices).await?;
         let write_outcome = async {
@@ -200,7 +191,10 @@ impl ResultsWriter<'_> {
         let (summary, destination) = write_outcome?;
         let state = determine_run_state(source_lock.directory(), Some(&summary));
         let results = RunResults { directory: destination.path().to_owned(), summary };
-        Ok(ResultFiles { state, ..self.add_derived_files(results, None, &destination).await })
+        self.add_derived_files(results, None, &destination, |results| {
+            Ok(OwnRun::new(results, state)?)
+        })
+        .await
     }
 
     /// Copies the existing files of a run that is finishing. They cannot be regenerated, because the run's process has
@@ -221,46 +215,36 @@ impl ResultsWriter<'_> {
             }
         }
         crate::run_json::write_run_json(destination, &summary)?;
-        Ok(self
-            .add_derived_files(
-                RunResults { directory: destination.path().to_owned(), summary },
-                None,
-                destination,
-            )
-            .await)
+        let results = RunResults { directory: destination.path().to_owned(), summary };
+        self.add_derived_files(results, None, destination, |results| Ok(OwnRun::in_place(results)?))
+            .await
     }
 
     /// Adds the outputs that are computed from the reports: the failure classification, API coverage, HTML report, and
-    /// checksums.
+    /// checksums. `open` opens the run once its failures are classified.
     async fn add_derived_files(
         self,
         results: RunResults,
         client: Option<&RunClient>,
         dir_lock: &RunDirOwner,
-    ) -> ResultFiles {
+        open: impl FnOnce(RunResults) -> Result<OwnRun, Error>,
+    ) -> Result<ResultFiles, Error> {
         let Self { location, notices } = self;
-        if let Err(error) =
-            update_triage_file(dir_lock, &results, client.filter(|client| client.is_service()))
-                .await
-        {
+        let service = client.filter(|client| client.is_service());
+        let triage_result = update_triage_file(dir_lock, &results, service).await;
+        let is_running = client.is_some() && results.summary.ended.is_none();
+        let own = open(results)?;
+        if let Err(error) = triage_result {
             notices.warn(error);
         }
-        let is_running = client.is_some() && results.summary.ended.is_none();
         // An audit event is attributed to a spec when it is first imported, and never again. So collect API coverage
         // only after all specs have finished.
         if !is_running {
             collect_api_coverage(dir_lock.path(), notices);
         }
-        ResultFiles {
-            state: if is_running { RunState::Running } else { results.state() },
-            results,
-            report: page::write_report_and_checksums(
-                dir_lock,
-                location.results_dir(),
-                RunAt::from_location(location),
-                notices,
-            ),
-        }
+        let run_at = RunAt::from_location(location);
+        let report = page::write_report_of(&own, dir_lock, location.results_dir(), run_at, notices);
+        Ok(ResultFiles { own, report })
     }
 }
 
@@ -272,7 +256,6 @@ pub async fn lock_output_dir(path: &Path, notices: &Notices) -> Result<RunDirOwn
 }
 
 fn read_result_files(run: &RunDirectory) -> Result<ResultFiles, Error> {
-    let results = RunResults::in_directory(run.path().to_owned())?;
-    let report = page::read_report(&results.clone().with_plugins());
-    Ok(ResultFiles { state: results.state(), results, report })
+    let own = OwnRun::in_directory(run.path())?;
+    Ok(ResultFiles { report: page::read_report(&own), own })
 }

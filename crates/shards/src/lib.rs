@@ -22,7 +22,6 @@ mod tests;
 pub use division::Division;
 pub use division::changing_name_locations;
 pub use record::{
-    DivisionRecord, FORMAT, MERGED_JSON, MergeRecord, RecordError, SHARD_JSON, ShardRecord,
-    TargetRecord,
+    DivisionRecord, FORMAT, MergeRecord, RecordError, SHARD_JSON, ShardRecord, TargetRecord,
 };
 pub use shard::{MAX_SHARDS, Shard, ShardError};

@@ -12,9 +12,6 @@ use crate::shard::Shard;
 /// The name of the file with a [`ShardRecord`].
 pub const SHARD_JSON: &str = "shard.json";
 
-/// The name of the file with a [`MergeRecord`].
-pub const MERGED_JSON: &str = "merged.json";
-
 /// The version of both files.
 pub const FORMAT: u32 = 1;
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use multibeam_conformance::catalog::KnownCatalogs;
 use multibeam_conformance::{MinorRelease, Request};
-use multibeam_reader::RunResults;
+use multibeam_reader::OwnRun;
 use multibeam_reader::own::{NoResultsReason, no_results_reason, runs_in};
 use multibeam_run_format::RunJson;
 use multibeam_run_format::layout::RunDirectory;
@@ -38,12 +38,12 @@ pub fn create_submissions(
 ) -> Result<Vec<SubmissionOutcome>, Error> {
     let test_lists = required_test_lists();
     let results = open_runs(settings, &test_lists, notices)?;
-    results.iter().try_for_each(|run_results| {
-        run_results.verify_checksums(|name| name.split('/').count() == 2)
-    })?;
+    results
+        .iter()
+        .try_for_each(|run| run.files.verify_checksums(|name| name.split('/').count() == 2))?;
     let (directories, all_runs): (Vec<_>, Vec<RunJson>) = results
         .into_iter()
-        .map(|results| (results.directory, results.summary.for_certificate()))
+        .map(|run| (run.files.directory, run.files.summary.for_certificate()))
         .unzip();
     // Fail early, before the user is prompted for product details.
     if all_runs.len() == 1 {
@@ -88,7 +88,7 @@ fn open_runs(
     settings: &Settings,
     test_lists: &KnownCatalogs,
     notices: &Notices,
-) -> Result<Vec<RunResults>, Error> {
+) -> Result<Vec<OwnRun>, Error> {
     let mut opened = Vec::new();
     for run in &settings.runs {
         match no_results_reason(&RunDirectory::at(Path::new(run)))
@@ -97,24 +97,28 @@ fn open_runs(
             Some(reason @ NoResultsReason::NotStarted(_)) => {
                 notices.note(sanitize_line(&format!("{run} is left out: it {reason}")));
             }
-            _ => opened.push(RunResults::open(&settings.results, Some(run))?),
+            _ => opened.push(OwnRun::open(&settings.results, Some(run))?),
         }
     }
     if !opened.is_empty() {
         return Ok(opened);
     }
-    let newest = RunResults::open(&settings.results, settings.runs.first().map(String::as_str))?;
+    let newest = OwnRun::open(&settings.results, settings.runs.first().map(String::as_str))?;
     // Search from newest to oldest, but not past a run whose summary is missing: that run may be the one that the user
     // wants to submit.
-    let runs = runs_in(&settings.results).into_iter().rev();
-    let candidate = runs
-        .map_while(|run| RunResults::try_in_directory(run.path()))
-        .find(|run| is_for_certification(&run.summary, test_lists));
-    let Some(candidate) = candidate.filter(|candidate| candidate.summary.run != newest.summary.run)
+    let mut candidate = None;
+    for run in runs_in(&settings.results).iter().rev() {
+        let Some(run) = OwnRun::find(run.path())? else { break };
+        if is_for_certification(&run.files.summary, test_lists) {
+            candidate = Some(run);
+            break;
+        }
+    }
+    let Some(candidate) = candidate.filter(|candidate| candidate.record.run != newest.record.run)
     else {
         return Ok(vec![newest]);
     };
-    let (older, newer) = (&candidate.summary.run, &newest.summary.run);
+    let (older, newer) = (&candidate.record.run, &newest.record.run);
     notices.note(sanitize_line(&format!(
         "using run {older}, because run {newer} was not meant for certification"
     )));

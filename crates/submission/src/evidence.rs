@@ -8,7 +8,7 @@ use multibeam_conformance::catalog::KnownCatalogs;
 use multibeam_conformance::{
     Evidence, LinkResponses, Request, VerificationReport, urls_to_check, verify_with,
 };
-use multibeam_reader::RunResults;
+use multibeam_reader::OwnRun;
 use multibeam_reader::checksums::Checksums;
 use multibeam_run_format::layout::RUN_JSON;
 use multibeam_run_format::plugins::PLUGIN_JSON;
@@ -23,14 +23,25 @@ use super::online;
 
 /// Replaces each run directory in `paths` with its targets' directories, so that the run's exported files are not
 /// verified too. Other paths are kept. Also returns whether every target has results and is eligible for certification.
-pub fn expand_result_paths(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
+///
+/// # Errors
+/// When a path belongs to a run whose files are damaged.
+pub fn expand_result_paths(
+    paths: &[PathBuf],
+    notices: &Notices,
+) -> Result<(Vec<PathBuf>, bool), Error> {
     let mut expanded = Vec::new();
     let (mut is_complete, mut ineligible) = (true, BTreeSet::new());
     for path in paths {
-        let Some(RunResults { summary, .. }) = RunResults::try_in_directory(path) else {
+        let Some(summary) = OwnRun::find(path)?.map(|run| run.files.summary) else {
             // The path is not a run directory, but it may be a target's directory or a file in one.
-            let owner = owning_run_and_target(path)
-                .or_else(|| owning_run_and_target(path.canonicalize().ok()?.parent()?));
+            let mut owner = owning_run_and_target(path)?;
+            if owner.is_none()
+                && let Ok(path) = path.canonicalize()
+                && let Some(parent) = path.parent()
+            {
+                owner = owning_run_and_target(parent)?;
+            }
             ineligible.extend(owner.and_then(|(run, target)| ineligibility_reason(&run, &target)));
             expanded.push(path.clone());
             continue;
@@ -51,28 +62,32 @@ pub fn expand_result_paths(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf
         }
     }
     ineligible.iter().for_each(|reason| notices.note(reason));
-    (expanded, is_complete && ineligible.is_empty())
+    Ok((expanded, is_complete && ineligible.is_empty()))
 }
 
 /// The run and the target to which a directory belongs.
-fn owning_run_and_target(directory: &Path) -> Option<(RunJson, TargetJson)> {
-    let directory = directory.canonicalize().ok()?;
-    let run = RunResults::try_in_directory(directory.parent()?)?.summary;
-    let target = run.targets.iter().find(|target| directory.ends_with(&target.dir))?.clone();
-    Some((run, target))
+fn owning_run_and_target(directory: &Path) -> Result<Option<(RunJson, TargetJson)>, Error> {
+    let Ok(directory) = directory.canonicalize() else { return Ok(None) };
+    let Some(parent) = directory.parent() else { return Ok(None) };
+    let Some(run) = OwnRun::find(parent)?.map(|run| run.files.summary) else { return Ok(None) };
+    let target = run.targets.iter().find(|target| directory.ends_with(&target.dir)).cloned();
+    Ok(target.map(|target| (run, target)))
 }
 
 /// Checks whether results can be certified. If their path (`evidence.place`) is in a Multibeam run, the run's summary
 /// is checked too.
+///
+/// # Errors
+/// When the files of that run are damaged.
 pub fn verify_for_certification(
     evidence: &Evidence,
     request: &Request,
     lists: &KnownCatalogs,
-) -> VerificationReport {
-    match owning_run_and_target(Path::new(&evidence.place)) {
+) -> Result<VerificationReport, Error> {
+    Ok(match owning_run_and_target(Path::new(&evidence.place))? {
         Some((run, target)) => verify_certifiability(&run, &target, evidence, request, lists),
         None => verify_with(evidence, request, lists),
-    }
+    })
 }
 
 /// Verifies results that belong to a Multibeam run against that run's checksums.

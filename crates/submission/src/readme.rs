@@ -13,10 +13,10 @@ use multibeam_conformance::catalog::CatalogOrigin;
 use multibeam_conformance::log::Component;
 use multibeam_conformance::{Evidence, Verdict, VerificationReport};
 use multibeam_ginkgo::report::GoTime;
-use multibeam_model::status::RunStatus;
+
 use multibeam_run_format::RemarkKind;
 use multibeam_run_format::run_json::{LostAttemptJson, RunJson, SuiteJson, TargetJson};
-use multibeam_run_format::summary::{RunState, Summary};
+use multibeam_run_format::summary::{RunState, TargetSummary};
 use multibeam_text::markdown::{cell, code, code_block};
 
 use self::instructions::write_run_instructions;
@@ -117,10 +117,9 @@ fn write_run_details(out: &mut String, inputs: &ReadmeInputs<'_>, suite: &SuiteJ
         row("started and ended", format!("{times}, {} apart", format_elapsed(started, ended)));
     }
     if let Some(specs) = &target.specs {
-        let run = RunJson { targets: vec![target.clone()], ..inputs.run.clone() };
         let summary =
-            Summary::from_run_json(&run, RunState::from_run_json(&run), &RunStatus::default());
-        let counts = summary.counts().labeled().into_iter().filter(|(_, count)| *count > 0);
+            TargetSummary::from_run_json(inputs.run, target, RunState::from_run_json(inputs.run));
+        let counts = summary.counts.labeled().into_iter().filter(|(_, count)| *count > 0);
         let states = Vec::from_iter(counts.map(|(label, count)| format!("{count} {label}")));
         let selected = format!("{} in the suite, {} selected", specs.total, specs.selected);
         row("specs", format!("{selected}: {}", states.join(", ")));

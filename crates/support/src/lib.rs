@@ -11,4 +11,3 @@ pub mod files;
 pub mod json_object;
 pub mod location;
 pub mod notice;
-pub mod shown_path;

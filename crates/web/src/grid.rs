@@ -19,8 +19,7 @@ use super::website::Website;
 use crate::pages::with_menu;
 
 pub(super) async fn page(State(website): State<Arc<Website>>, uri: Uri) -> HandlerResult {
-    let runs =
-        website.source.list_runs().await?.into_iter().map(|row| row.summary.status.run.clone());
+    let runs = website.source.list_runs().await?.into_iter().map(|row| row.summary.run);
     let runs = std::collections::BTreeSet::from_iter(runs);
     let text = render_grid(&website, &uri, move |website, grid, gate_report| {
         // Results of other tools have no HTML report on this server.

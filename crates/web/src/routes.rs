@@ -130,9 +130,12 @@ async fn evidence(State(website): WebsiteState, Path(url): Path<EvidencePath>) -
 
 async fn confirm_cancel(State(website): WebsiteState, Path(url): Path<RunPath>) -> HandlerResult {
     let summary = website.source.summary(&url.run).await?;
-    let status = &summary.status;
-    if summary.state.is_under_way() && status.verdict.is_none() {
-        return Ok(html_response(cancel_page::page(&status.run, status.cancelling, &website.urls)));
+    if summary.is_testing() {
+        return Ok(html_response(cancel_page::page(
+            &summary.run,
+            summary.is_cancelled,
+            &website.urls,
+        )));
     }
     Ok(Redirect::to(&website.urls.run(&url.run)).into_response())
 }

@@ -4,32 +4,30 @@ use multibeam_reader::Run;
 use multibeam_reader::own::determine_run_state;
 use multibeam_run_format::summary::RunState;
 use multibeam_runs::past;
-use std::borrow::Cow;
-use std::path::Path;
 
 use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FetchRequest, FollowRequest, FollowResponse};
-use multibeam_reader::RunResults;
+use multibeam_reader::OwnRun;
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_run_dir::RunDirOwner;
+
 use multibeam_run_format::layout::{
     HTML_REPORT, RunDirectory, TARGET_FILES, is_single_path_component,
 };
 use multibeam_run_format::summary::Summary;
 use multibeam_runs::access::{RunAccess, still_starting_error};
-use multibeam_runs::conclusion::update_triage_file;
-use multibeam_runs::fetch::{fetch_all_result_files, fetch_summary};
+
+use multibeam_runs::fetch::fetch_summary;
 use multibeam_runs::grpc::connect;
 use multibeam_runs::grpc::served::RunClient;
 use multibeam_runs::list::{RunListEntry, list_remote_run_summaries, list_run_summaries};
 use multibeam_runs::log::{SpecLogFilter, rebuild_log_from_files};
 use multibeam_runs::paste::RunAt;
-use multibeam_runs::status::fetch_current_status;
+
+use multibeam_runs::open::{Depth, fetch_into, generate_into, open_run};
 use multibeam_runs::stored::OfflineLedger;
-use multibeam_runs::summarize::summarize_directory;
-use multibeam_runs::{files as run_files, page, timeline};
+use multibeam_runs::{files as run_files, page};
 use multibeam_support::cache;
 use multibeam_support::error::Error;
 use multibeam_support::files::{private_temp_dir, read_limited};
@@ -98,36 +96,22 @@ impl WebDataSource {
         }
     }
 
-    /// The summary of a run. Pages poll this, so it never opens the run's ledger: an open ledger would prevent the run
-    /// from being resumed.
+    /// The summary of a run, for pages that poll it.
     pub(super) async fn summary(&self, run: &str) -> Result<Summary<'static>, Error> {
-        let read = |access| async move {
-            match access {
-                RunAccess::Service(client) | RunAccess::Running(_, client) => {
-                    Ok(Summary::from_live_status(Cow::Owned(fetch_current_status(&client).await?)))
-                }
-                RunAccess::Starting(directory) => Err(still_starting_error(&directory)),
-                RunAccess::Finishing(directory, _) | RunAccess::Idle(directory) => {
-                    Ok(summarize_directory(&directory))
-                }
-            }
-        };
-        self.find_run(run).await?.retry_on_phase_change(&self.notices, read).await
+        Ok(open_run(self.find_run(run).await?, Depth::Glance, &self.notices).await?.summary)
     }
 
-    /// The results of a run that has ended. They are empty while its process still has them.
-    pub(super) async fn results(&self, run: &str) -> Result<Run, Error> {
-        Ok(match self.find_run(run).await? {
-            RunAccess::Service(client) => {
-                let scratch = private_temp_dir(&cache::directory(&self.notices))?;
-                past::fetch_run(&client, scratch.path()).await?.0
-            }
-            RunAccess::Finishing(directory, _) | RunAccess::Idle(directory) => {
-                let files = RunResults::try_in_directory(directory.path());
-                tokio::task::block_in_place(|| files.map(|files| files.read()).unwrap_or_default())
-            }
-            RunAccess::Starting(_) | RunAccess::Running(..) => Run::default(),
-        })
+    /// The summary and the tests of a run that has ended. The tests are missing while its process still has them.
+    pub(super) async fn results(&self, run: &str) -> Result<(Summary<'static>, Run), Error> {
+        let access = self.find_run(run).await?;
+        if let RunAccess::Service(client) = &access {
+            let scratch = private_temp_dir(&cache::directory(&self.notices))?;
+            let tests = past::fetch_run(client, scratch.path()).await?.0;
+            return Ok((open_run(access, Depth::Full, &self.notices).await?.summary, tests));
+        }
+        let opened = open_run(access, Depth::Glance, &self.notices).await?;
+        let tests = tokio::task::block_in_place(|| opened.own.map(|own| own.files.read()));
+        Ok((opened.summary, tests.unwrap_or_default()))
     }
 
     /// The log of a run up to now.
@@ -152,51 +136,23 @@ impl WebDataSource {
     /// The run's HTML report. If a coordinator has the run, the results so far are downloaded to a temporary directory
     /// and rendered. Otherwise the stored report is used, or regenerated if it cannot be read.
     pub(super) async fn report(&self, run: &str) -> Result<String, Error> {
-        let render_report = |directory: &Path, is_running| {
-            let render = || {
-                page::render_html(
-                    directory,
-                    self.location.results_dir(),
-                    self.run_location(),
-                    is_running,
-                )
-            };
-            tokio::task::block_in_place(render)
+        let render_report = |own: &OwnRun| {
+            tokio::task::block_in_place(|| {
+                page::render_html(own, self.location.results_dir(), self.run_location())
+            })
         };
         match self.find_run(run).await? {
             RunAccess::Service(client) | RunAccess::Running(_, client) => {
                 // Use the cache directory, because the files can be too large for an in-memory /tmp.
                 let temp_dir = private_temp_dir(&cache::directory(&self.notices))?;
-                timeline::fetch(&client, temp_dir.path()).await;
-                let summary =
-                    fetch_all_result_files(&client.results, &client.run, temp_dir.path()).await?;
-                let service = self.coordinator.is_some().then_some(&*client);
-                if let Some(client) = service {
-                    run_files::fetch_worker_files(
-                        client,
-                        &summary,
-                        temp_dir.path(),
-                        &Notices::default(),
-                    )
-                    .await;
-                }
-                let run_results = RunResults { summary, directory: temp_dir.path().to_owned() };
-                update_triage_file(&RunDirOwner::unlocked(temp_dir.path()), &run_results, service)
-                    .await?;
-                render_report(temp_dir.path(), true)
+                render_report(&fetch_into(&client, temp_dir.path()).await?)
             }
             // A run that died has only its ledger, or files from before a resume.
             RunAccess::Idle(directory)
                 if determine_run_state(&directory, None) == RunState::Died =>
             {
                 let temp_dir = private_temp_dir(&cache::directory(&self.notices))?;
-                let ledger = OfflineLedger::wait_and_open(&directory, &self.notices).await?;
-                let fetched =
-                    fetch_all_result_files(&ledger.results, &ledger.record.run.0, temp_dir.path())
-                        .await;
-                ledger.close().await;
-                fetched?;
-                render_report(temp_dir.path(), false)
+                render_report(&generate_into(&directory, temp_dir.path(), &self.notices).await?)
             }
             RunAccess::Starting(directory)
             | RunAccess::Finishing(directory, _)
@@ -206,7 +162,7 @@ impl WebDataSource {
                     .await
                 {
                     Ok(Ok(text)) => Ok(String::from_utf8_lossy(&text).into_owned()),
-                    _ => render_report(directory.path(), false),
+                    _ => render_report(&OwnRun::in_directory(directory.path())?),
                 }
             }
         }
@@ -264,7 +220,7 @@ impl WebDataSource {
             RunAccess::Starting(directory)
             | RunAccess::Finishing(directory, _)
             | RunAccess::Idle(directory) => {
-                let run_results = read_results(&directory)?;
+                let run_results = OwnRun::in_directory(directory.path())?.files;
                 let target =
                     run_results.summary.targets.get(target as usize).ok_or_else(not_found)?;
                 let (file, _) = run_results.open_target_file(target, name)?;
@@ -274,13 +230,13 @@ impl WebDataSource {
     }
 }
 
-fn read_results(directory: &RunDirectory) -> Result<RunResults, Error> {
-    Ok(RunResults::in_directory(directory.path().to_owned())?)
-}
-
 fn log_from_files(directory: &RunDirectory, log_filter: &LogPageFilter) -> Result<LogTail, Error> {
     let targets = Vec::from_iter(
-        read_results(directory)?.summary.targets.into_iter().map(|target| target.name),
+        OwnRun::in_directory(directory.path())?
+            .record
+            .targets
+            .into_iter()
+            .map(|target| target.name),
     );
     let target = log_filter.target.and_then(|index| targets.get(index as usize));
     let filter =

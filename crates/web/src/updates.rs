@@ -75,21 +75,23 @@ async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<LiveDo
     match live_page {
         LivePage::Runs => {
             let mut runs = Vec::new();
-            for RunListEntry { summary, .. } in website.source.list_runs().await? {
+            for RunListEntry { mut summary, error, .. } in website.source.list_runs().await? {
+                summary.warnings.extend(error.as_ref().map(Error::to_string));
                 // If the live progress is unavailable, list the run without it.
                 let is_running = matches!(summary.state, RunState::Running | RunState::Cancelling);
                 let live = is_running
-                    .then(|| timeout(UPDATE_INTERVAL, website.source.summary(&summary.status.run)));
+                    .then(|| timeout(UPDATE_INTERVAL, website.source.summary(&summary.run)));
                 let live = OptionFuture::from(live).await.and_then(|live| live.ok()?.ok());
                 runs.push(live.unwrap_or(summary));
             }
             Ok(runs::document(&runs, now(), &website.urls))
         }
         LivePage::Run(id) => {
-            let (summary, mut results) = (website.source.summary(id).await?, Run::default());
-            if summary.status.verdict.is_some() || !summary.state.is_under_way() {
+            let mut summary = website.source.summary(id).await?;
+            let mut results = Run::default();
+            if !summary.is_testing() {
                 let id = id.clone();
-                results = website
+                (summary, results) = website
                     .run_exclusive(|website| async move { website.source.results(&id).await })
                     .await?;
             }
@@ -154,7 +156,7 @@ impl Watcher {
     async fn run_document(&mut self, run: &str) -> Result<LiveDocument, Error> {
         let summary = self.website.source.summary(run).await?;
         let page = match self.cached_final_page.take() {
-            _ if summary.state.is_under_way() && summary.status.verdict.is_none() => {
+            _ if summary.is_testing() => {
                 return Ok(run::document(&summary, &Run::default(), now(), &self.website.urls));
             }
             Some((cached, page)) if cached == summary => page,

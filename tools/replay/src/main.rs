@@ -59,5 +59,5 @@ fn main() -> Result<(), Box<dyn Error>> {
 /// The summary of a run that has no result files.
 fn summary(status: &RunStatus, style: Style) -> String {
     let summary = Summary::from_live_status(Cow::Borrowed(status));
-    render_summary(&summary, &Default::default(), None, style)
+    render_summary(&summary, &Default::default(), None, None, style)
 }

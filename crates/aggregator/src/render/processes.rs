@@ -1,11 +1,14 @@
-//! Lists, for `run.json`, the suite processes that failed outside of any spec or suite node.
+//! Lists, for `run.json`, what failed besides specs: suite nodes, and suite processes outside of any node.
+
+use std::collections::BTreeSet;
 
 use multibeam_ginkgo::report::FailedProcess;
+use multibeam_ledger::merge::{MergedEntry, MergedTargetReport};
 use multibeam_model::TargetId;
 use multibeam_model::command::SuiteNode;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
-use multibeam_run_format::run_json::FailedProcessJson;
+use multibeam_run_format::run_json::{FailedNodeJson, FailedProcessJson};
 
 use super::incidents::cluster_name;
 use super::{PayloadError, read_report};
@@ -34,4 +37,22 @@ pub(super) fn failed_processes(
             Ok(FailedProcessJson { process: process.to_string(), cluster, reason, output })
         })
         .collect()
+}
+
+/// The suite nodes that have failed in a target's report.
+pub(super) fn failed_nodes(
+    ledger: &LedgerHandle,
+    report: Option<&MergedTargetReport>,
+) -> Result<BTreeSet<FailedNodeJson>, PayloadError> {
+    let mut nodes = BTreeSet::new();
+    for entry in report.iter().flat_map(|report| &report.items) {
+        if let MergedEntry::SuiteNode { state, payload, .. } = entry
+            && state.is_failure()
+        {
+            let report = read_report(ledger, *payload)?;
+            let node = report.leaf_node_type.to_string();
+            nodes.insert(FailedNodeJson { node, text: report.leaf_node_text, state: *state });
+        }
+    }
+    Ok(nodes)
 }

@@ -27,7 +27,7 @@ use multibeam_text::truncate_to_bytes;
 
 use super::builds::{TestedBuilds, read_tested_clusters};
 use super::incidents::{cluster_name, refused_workers, timeout_cause, truncated_outputs};
-use super::processes::failed_processes;
+use super::processes::{failed_nodes, failed_processes};
 use super::suite::go_time;
 use super::{FileError, PayloadError, read_report, read_stored_catalog};
 use crate::handle::LedgerHandle;
@@ -90,6 +90,7 @@ pub(super) fn summarize_run(
             cut_output: truncated_outputs(&incidents, record, run_spec, id),
             refused_workers: refused_workers(&incidents, run_spec, id),
             failed_processes: failed_processes(ledger, record, run_spec, id)?,
+            failed_nodes: failed_nodes(ledger, merged.as_ref())?,
             lost_attempts: lost_attempts(
                 ledger,
                 record,
@@ -155,8 +156,8 @@ fn forecast_json(forecast: InitialForecast, record: &RunRecord, id: TargetId) ->
     }
 }
 
-/// Summarizes a target. The caller fills in the forecast, lost attempts, refused workers, cut output, and failed processes. A
-/// session is one Ginkgo run on one cluster; once it ends, its `closed` field holds whether it was lost.
+/// Summarizes a target. The caller fills in the forecast, lost attempts, refused workers, cut output, and failed nodes and
+/// processes. A session is one Ginkgo run on one cluster; once it ends, its `closed` field holds whether it was lost.
 fn summarize_target(
     record: &RunRecord,
     run_spec: &RunSpec,
@@ -215,6 +216,7 @@ fn summarize_target(
         lost_attempts: Vec::new(),
         refused_workers: Vec::new(),
         cut_output: Vec::new(),
+        failed_nodes: Default::default(),
         failed_processes: Vec::new(),
     }
 }

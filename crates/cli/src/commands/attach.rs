@@ -1,14 +1,9 @@
 //! `multibeam attach`: follows an existing run in the live view.
 
-use std::borrow::Cow;
-
-use multibeam_reader::RunResults;
-use multibeam_run_format::summary::Summary;
 use multibeam_runs::access::{RunAccess, ensure_no_other_host_writes};
-use multibeam_runs::conclusion::{fetch_conclusion, read_conclusion};
+use multibeam_runs::open::{Depth, OpenedRun, open_run};
 use multibeam_runs::page;
 use multibeam_runs::paste::RunAt;
-use multibeam_runs::summarize::summarize_results;
 
 use crate::args::{AttachArgs, ColorChoice};
 use crate::error::{CliError, Exit};
@@ -32,14 +27,13 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
         return Ok(Exit::SUCCESS);
     };
     let directory = match access {
-        RunAccess::Service(client) => {
-            let conclusion = fetch_conclusion(&client).await?;
+        RunAccess::Service(_) => {
+            let summary = open_run(access, Depth::Full, &stderr_notices()).await?.summary;
             if !args.json {
-                let summary = Summary::from_live_status(Cow::Owned(final_status))
-                    .with_conclusion(Some(conclusion.clone()));
                 print_status(&summary, color)?;
             }
-            return last_json_line.print_with_conclusion(&conclusion);
+            let Some(conclusion) = &summary.conclusion else { return Ok(Exit::INCOMPLETE) };
+            return last_json_line.print_with_conclusion(conclusion);
         }
         RunAccess::Starting(run)
         | RunAccess::Running(run, _)
@@ -47,23 +41,22 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
         | RunAccess::Idle(run) => run,
     };
     ensure_no_other_host_writes(&directory)?;
-    if !directory.run_json_path().exists() {
+    let OpenedRun { summary, own: Some(own), .. } = OpenedRun::in_directory(&directory)? else {
         return Err(
             CliError::input("the run is not running").hint("`multibeam results` shows its results")
         );
-    }
-    let run_results = RunResults::in_directory(directory.path().to_owned())?.with_plugins();
-    let summary = summarize_results(&run_results, run_results.state(), &final_status)?;
+    };
+    let summary = summary.with_events(&final_status);
     if args.json {
-        last_json_line.set_if_empty(&summary.status);
+        last_json_line.set_if_empty(&summary.to_status_json());
     } else {
         final_summary::print_summary(
             &summary,
-            &run_results,
-            &page::read_report(&run_results),
+            &own,
+            &page::read_report(&own),
             RunAt::Here(results_dir),
             display,
         )?;
     }
-    last_json_line.print_with_conclusion(&read_conclusion(&run_results)?)
+    last_json_line.print_with_conclusion(&own.conclusion)
 }

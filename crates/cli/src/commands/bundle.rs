@@ -1,6 +1,6 @@
 //! `multibeam bundle`: creates Certified Kubernetes submissions from run results.
 
-use multibeam_model::judgement::Judgement;
+use multibeam_model::judgement::{Evidence, Judgement};
 use std::io::{self, Write as _};
 
 use multibeam_conformance::report::{self, Format};
@@ -55,9 +55,10 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
             "refused submissions were not written (hint: --force writes them anyway, but the CNCF's bot will refuse them too)",
         );
     }
-    let worst_verdict = refused.iter().map(|bundled| bundled.checked.verdict).max();
-    Ok(worst_verdict
-        .map_or(Exit::SUCCESS, |verdict| Judgement::from_iter([evidence_of(verdict)]).into()))
+    // A submission that was written is what the user asked for, also with `--force`.
+    let written = written.iter().map(|_| Evidence::Good);
+    let refused = refused.iter().map(|bundled| evidence_of(bundled.checked.verdict));
+    Ok(written.chain(refused).collect::<Judgement>().into())
 }
 
 /// The output of `--json`.

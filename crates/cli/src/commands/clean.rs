@@ -1,5 +1,6 @@
 //! `multibeam clean`: deletes resources left behind by earlier runs.
 
+use multibeam_model::judgement::Judgement;
 use std::io::{self, BufRead as _, IsTerminal as _};
 use std::time::Duration;
 
@@ -56,20 +57,8 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
     if args.json {
         print(|out| write_cleanups_json(out, &cleanups))?;
     }
-    Ok(if cleanups.iter().any(|cleanup| cleanup.survey.is_err()) {
-        Exit::ENVIRONMENT
-    } else if !args.dry_run && !cleanups.iter().all(ClusterCleanup::is_clean) {
-        Exit::FAILED
-    } else if cleanups
-        .iter()
-        .flat_map(|cleanup| &cleanup.survey)
-        .flat_map(|survey| &survey.unseen)
-        .any(|error| !error.is_denied_by_policy())
-    {
-        Exit::INCOMPLETE
-    } else {
-        Exit::SUCCESS
-    })
+    let evidence = cleanups.iter().map(|cleanup| cleanup.evidence(args.dry_run));
+    Ok(evidence.collect::<Judgement>().into())
 }
 
 /// Connects to a cluster, and lists the resources that runs left in it. With `--by-name`, the list includes objects

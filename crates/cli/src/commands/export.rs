@@ -1,6 +1,6 @@
 //! `multibeam export`: converts results to the formats of Sonobuoy or TestGrid.
 
-use multibeam_reader::RunResults;
+use multibeam_reader::OwnRun;
 use multibeam_runs::export::{
     ExportedTarget, exported_targets, sonobuoy_archive, write_testgrid_build,
 };
@@ -12,7 +12,7 @@ use crate::terminal::{print_note, print_text};
 
 /// Exports each selected target, and prints where the files are. A target without results is exported as incomplete.
 pub(super) fn run(args: &ExportArgs) -> Result<Exit, CliError> {
-    let results = RunResults::open(&args.results, args.run.as_deref())?;
+    let results = OwnRun::open(&args.results, args.run.as_deref())?.files;
     let targets = select_targets(exported_targets(&results)?, args.target.as_deref())?;
     let format_name = match args.format {
         ExportFormat::Sonobuoy => "sonobuoy",

@@ -1,6 +1,5 @@
 //! `multibeam merge`: combines the results of shards and other CI jobs.
 
-use multibeam_reader::RunResults;
 use multibeam_runner::shards::Merge;
 use multibeam_runs::paste::RunAt;
 
@@ -18,9 +17,8 @@ pub(super) fn run(args: MergeArgs, color: ColorChoice) -> Result<Exit, CliError>
     let merge = Merge { paths, results, targets, pipeline, durations };
     let outcome = merge.perform(run_file.as_deref(), notes.as_deref(), &stderr_notices())?;
     if json {
-        // Read `run.json` from disk, because `outcome.summary` also counts the tests of plugins and the file does not.
-        let run_json = RunResults::in_directory(outcome.directory.path().to_owned())?.summary;
-        let run_json = serde_json::to_string_pretty(&run_json).or_exit_status(Exit::ENVIRONMENT)?;
+        let run_json =
+            serde_json::to_string_pretty(&outcome.summary).or_exit_status(Exit::ENVIRONMENT)?;
         print_text(&final_summary::summary_json(run_json, &outcome.conclusion()?)?)?;
     }
     if let Some(warning) = outcome.summary.mode.as_ref().and_then(|mode| mode.warning()) {

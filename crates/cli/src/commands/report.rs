@@ -1,13 +1,12 @@
 //! `multibeam report`: generates HTML reports, or output for GitHub Actions.
 
-use multibeam_live_view::commands::Commands;
 use std::io::Write as _;
 use std::path::Path;
 
 use multibeam_live_view::job::{job_annotations, summary_markdown};
 use multibeam_runs::page::read_report;
-use multibeam_runs::paste::RunAt;
-use multibeam_runs::status::job_summary;
+use multibeam_runs::paste::{RunAt, commands_for};
+use multibeam_runs::status::open_job;
 use multibeam_runs::write::ResultsWriter;
 use multibeam_support::location::Location;
 
@@ -43,13 +42,10 @@ pub(super) async fn run(args: ReportArgs) -> Result<Exit, CliError> {
 
 /// Writes the job summary and the annotations for GitHub Actions.
 async fn report_to_github(results: &Path, run: Option<&str>) -> Result<(), CliError> {
-    let (run_results, summary) = job_summary(results, run, &stderr_notices()).await?;
-    let (report, commands) = (
-        read_report(&run_results),
-        Commands { files: &run_results, location: RunAt::Here(results) },
-    );
-    append_job_summary(&summary_markdown(&summary, &report, commands))?;
-    Ok(print_verbatim(|out| {
-        out.write_all(job_annotations(&run_results.summary, &summary, &report).as_bytes())
-    })?)
+    let (directory, opened) = open_job(results, run, &stderr_notices()).await?;
+    let summary = &opened.summary;
+    let report = opened.own.as_ref().map(read_report).unwrap_or_default();
+    let commands = commands_for(summary, directory.path(), RunAt::Here(results));
+    append_job_summary(&summary_markdown(summary, &report, &commands))?;
+    Ok(print_verbatim(|out| out.write_all(job_annotations(summary, &report).as_bytes()))?)
 }

@@ -1,16 +1,12 @@
 //! `multibeam status`: shows the state of a run, once or until it ends.
 
-use std::borrow::Cow;
-
 use multibeam_model::event::EVENT_FORMAT;
 use multibeam_model::status::RunStatus;
-use multibeam_reader::RunResults;
-use multibeam_run_format::summary::{RunState, SpecResultCounts, Summary};
+use multibeam_run_format::summary::{RunState, SpecResultCounts};
 use multibeam_runner::Conclusion;
 use multibeam_runs::access::RunAccess;
-use multibeam_runs::conclusion::fetch_conclusion;
-use multibeam_runs::status::current_summary;
-use multibeam_runs::summarize::summarize_results;
+use multibeam_runs::open::{Depth, OpenedRun, open_run};
+use multibeam_runs::status::open_with_certification;
 use serde::Serialize;
 
 use crate::args::{ColorChoice, StatusArgs};
@@ -52,11 +48,9 @@ async fn watch(access: RunAccess, display: DisplayOptions) -> Result<Exit, CliEr
         return Ok(Exit::SUCCESS);
     };
     let summary = match access {
-        RunAccess::Service(client) => Summary::from_live_status(Cow::Owned(status))
-            .with_conclusion(Some(fetch_conclusion(&client).await?)),
+        RunAccess::Service(_) => open_run(access, Depth::Full, &stderr_notices()).await?.summary,
         RunAccess::Starting(run) | RunAccess::Running(run, _) if status.verdict.is_some() => {
-            let results = RunResults::in_directory(run.path().to_owned())?.with_plugins();
-            summarize_results(&results, results.state(), &status)?
+            OpenedRun::in_directory(&run)?.summary.with_events(&status)
         }
         RunAccess::Starting(run)
         | RunAccess::Running(run, _)
@@ -83,11 +77,12 @@ async fn print_current_status(
     json: bool,
     color: ColorChoice,
 ) -> Result<Option<Conclusion>, CliError> {
-    let (summary, step) = current_summary(access, &stderr_notices()).await?;
+    let OpenedRun { summary, step, .. } =
+        open_with_certification(access, &stderr_notices()).await?;
     if json {
         let status_json = StatusJson {
             format: EVENT_FORMAT,
-            status: &summary.status,
+            status: &summary.to_status_json(),
             state: summary.state,
             counts: summary.counts(),
             conclusion: summary.conclusion.as_ref(),

@@ -43,7 +43,7 @@ pub(super) fn run(args: &VerifyArgs, color: ColorChoice) -> Result<Exit, CliErro
 /// paths has a target without results.
 fn verify_paths(args: &VerifyArgs) -> Result<(Vec<VerificationReport>, bool), CliError> {
     let mut request = build_request(args)?;
-    let (paths, is_complete) = expand_result_paths(&args.paths, &stderr_notices());
+    let (paths, is_complete) = expand_result_paths(&args.paths, &stderr_notices())?;
     let result_files = keep_conformance_results(input::collect(&paths)?, &stderr_notices());
     if request.catalog.is_some() {
         let claimed_releases =
@@ -57,11 +57,10 @@ fn verify_paths(args: &VerifyArgs) -> Result<(Vec<VerificationReport>, bool), Cl
     }
     let required_tests =
         test_lists_for_results(&result_files, &request, args.online, &stderr_notices());
-    let reports = Vec::from_iter(
-        result_files
-            .iter()
-            .map(|result_files| verify_for_certification(result_files, &request, &required_tests)),
-    );
+    let reports = result_files
+        .iter()
+        .map(|result_files| verify_for_certification(result_files, &request, &required_tests))
+        .collect::<Result<Vec<_>, _>>()?;
     // Checksums are checked only if the rules pass, because a rule violation is the more useful error.
     if report::worst_verdict(&reports) == Verdict::Verified {
         verify_run_checksums(&result_files)?;

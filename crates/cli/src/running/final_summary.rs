@@ -1,13 +1,12 @@
 //! Prints the final summary of a run, and derives its exit status.
 
-use multibeam_live_view::commands::Commands;
 use multibeam_live_view::summary::render_summary;
-use multibeam_reader::RunResults;
-use multibeam_run_format::summary::{RunState, Summary};
+use multibeam_reader::OwnRun;
+use multibeam_run_format::summary::Summary;
 use multibeam_runner::{Conclusion, Outcome};
+use multibeam_runs::open::summarize;
 use multibeam_runs::page::HtmlReport;
-use multibeam_runs::paste::RunAt;
-use multibeam_runs::summarize::summarize_results;
+use multibeam_runs::paste::{RunAt, commands_for};
 
 use super::last_json_line::{LastJsonLine, with_conclusion};
 use crate::error::{CliError, Exit, OrExitStatus as _};
@@ -21,13 +20,9 @@ pub(crate) fn print_outcome(
     display: DisplayOptions,
     last_json_line: LastJsonLine,
 ) -> Result<Exit, CliError> {
-    let Outcome { status, summary, directory, page: report } = outcome;
-    let summary =
-        if status.verdict.is_some() { summary.clone() } else { summary.clone().stopped() };
-    let state = status.verdict.map_or(RunState::Stopped, |_| RunState::from_run_json(&summary));
-    let results = RunResults { directory: directory.path().to_owned(), summary };
-    let summary = summarize_results(&results, state, status)?;
-    print_summary(&summary, &results, report, location, display)?;
+    let own = outcome.open()?;
+    let summary = summarize(&own).with_events(&outcome.status);
+    print_summary(&summary, &own, &outcome.page, location, display)?;
     summary.conclusion.map_or(Ok(Exit::INCOMPLETE), |conclusion| {
         last_json_line.print_with_conclusion(&conclusion)
     })
@@ -49,16 +44,19 @@ pub(crate) fn summary_json(run_json: String, conclusion: &Conclusion) -> Result<
 /// run's state needs an explanation, that is always printed, to standard error.
 pub(crate) fn print_summary(
     summary: &Summary<'_>,
-    results: &RunResults,
+    own: &OwnRun,
     report: &HtmlReport,
     location: RunAt<'_>,
     display: DisplayOptions,
 ) -> Result<(), CliError> {
     if !display.json {
+        let directory = &own.files.directory;
+        let commands = commands_for(summary, directory, location);
         print_text(&render_summary(
             summary,
             report,
-            Some(Commands { files: results, location }),
+            Some(directory),
+            Some(&commands),
             display.style(),
         ))?;
     }

@@ -2,12 +2,12 @@
 
 use multibeam_live_view::layout::render_full_status;
 use multibeam_model::status::RunStatus;
-use multibeam_reader::RunResults;
 use multibeam_rt::drain::Signals;
 use multibeam_run_dir::{Activity, FinishingStep, Phase, observe_phase};
 use multibeam_run_format::summary::Summary;
 use multibeam_runner::await_retries;
 use multibeam_runs::access::{RunAccess, wait_while_phase};
+use multibeam_runs::find::read_summary;
 use multibeam_runs::grpc::served::RunClient;
 use multibeam_runs::status::fetch_current_status;
 use multibeam_support::notice::{Notice, Notices};
@@ -100,8 +100,7 @@ async fn watch_phases(
     let is_caused_by_stop = |error: &CliError| {
         error.exit_status() != Exit::INCOMPLETE && observe_phase(&directory) == Phase::Stopped
     };
-    let has_ended = RunResults::try_in_directory(directory.path())
-        .is_some_and(|run| run.summary.ended.is_some());
+    let has_ended = read_summary(&directory)?.is_some_and(|run| run.ended.is_some());
     if has_ended || watch_result.as_ref().is_err_and(is_caused_by_stop) {
         Ok(Some(watch_result.unwrap_or_default()))
     } else {
@@ -153,6 +152,7 @@ async fn watch(
 
 /// Prints a run's status as text, with failure causes, warnings, and, once known, whether the job passes.
 pub(crate) fn print_status(summary: &Summary<'_>, color: ColorChoice) -> Result<(), CliError> {
-    let as_of = if summary.state.is_under_way() { now() } else { summary.status.updated };
+    let as_of =
+        if summary.state.is_under_way() { now() } else { summary.last_active.unwrap_or_default() };
     Ok(print_text(&render_full_status(summary, as_of, terminal_width(), stdout_style(color)))?)
 }

@@ -1,5 +1,6 @@
 //! The output of `multibeam clean`, as text and as JSON.
 
+use multibeam_model::judgement::Evidence;
 use std::io::{self, Write};
 
 use jiff::Timestamp;
@@ -59,6 +60,18 @@ struct LeftoverJson {
 }
 
 impl ClusterCleanup {
+    /// Whether the cluster is known to be clean. In a dry run, leftovers are no failure.
+    pub(crate) fn evidence(&self, is_dry_run: bool) -> Evidence {
+        let Ok(survey) = &self.survey else { return Evidence::BrokenEnvironment };
+        if !is_dry_run && !self.is_clean() {
+            Evidence::Failure
+        } else if survey.unseen.iter().any(|error| !error.is_denied_by_policy()) {
+            Evidence::Gap
+        } else {
+            Evidence::Good
+        }
+    }
+
     /// The number of removable objects. Without `force`, this is 0 if a run or tool may still be using them (`busy`
     /// lists those).
     pub(crate) fn removable_count(&self, force: bool) -> usize {

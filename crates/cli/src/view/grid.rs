@@ -83,7 +83,7 @@ pub(crate) fn write(
     let verdict_role = match digest.verdict.worst() {
         Evidence::Good => Role::Good,
         Evidence::Failure => Role::Bad,
-        Evidence::Gap => Role::Warn,
+        _ => Role::Warn,
     };
 
     lines.extend(

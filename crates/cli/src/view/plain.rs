@@ -10,7 +10,7 @@ use multibeam_model::event::{Event, EventKind};
 use multibeam_model::ids::TargetId;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
-use multibeam_run_format::summary::SpecResultCounts;
+use multibeam_run_format::summary::TargetSummary;
 use multibeam_text::count;
 
 use super::run_view::{View, stop_message};
@@ -71,7 +71,7 @@ impl<W: Write> PlainView<W> {
             return None;
         }
         self.last_progress.insert(id, at);
-        let mut text = SpecResultCounts::within_run(status, target).to_string();
+        let mut text = TargetSummary::from_live_status(status, target).describe_counts();
         if target.lost_attempts > 0 {
             text += &format!(", {}", count(target.lost_attempts as usize, "lost attempt"));
         }

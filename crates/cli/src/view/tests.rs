@@ -461,5 +461,11 @@ fn live(status: &RunStatus) -> multibeam_run_format::summary::Summary<'_> {
 
 /// The summary of a run that has no result files.
 fn summary(status: &RunStatus, style: Style) -> String {
-    multibeam_live_view::summary::render_summary(&live(status), &Default::default(), None, style)
+    multibeam_live_view::summary::render_summary(
+        &live(status),
+        &Default::default(),
+        None,
+        None,
+        style,
+    )
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::render::MemorySource;
 use multibeam_html_report::input::ReportInput;
-use multibeam_html_report::page::render_standalone;
+use multibeam_html_report::page::render_report;
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::Run;
 use multibeam_run_format::layout::HTML_REPORT;
@@ -84,17 +84,13 @@ impl<'a> SuiteCache<'a> {
     fn write_html(&self, mut results: Run) -> Result<Option<Verdict>, Error> {
         let name = run_name(self.suite.package);
         results.targets.iter_mut().for_each(|target| target.name.clone_from(&name));
-        let mut run = ReportInput::without_summary(&name, results);
-        run.summary
-            .targets
-            .iter_mut()
-            .for_each(|target| target.clusters = vec!["local".to_owned()]);
+        let run = ReportInput::from_results(&name, results);
         // Prune old runs only on the first write. A run may write its report twice.
         if !self.html_report_path.exists() {
             remove_old_runs(&self.directory, |_| true);
         }
         write_creating_dirs(&self.html_report_path, |out| {
-            Ok(out.write_all(self.filter.redact_html(render_standalone(&run)).as_bytes())?)
+            Ok(out.write_all(self.filter.redact_html(render_report(&run)).as_bytes())?)
         })?;
         Ok(run.summary.verdict)
     }

@@ -37,7 +37,7 @@ impl GateReport {
         match self.digest.verdict.worst() {
             Evidence::Good => draw(grid, Status::Passing, "passing"),
             Evidence::Failure => draw(grid, Status::Failing, &format!("{failing} failing")),
-            Evidence::Gap => draw(grid, Status::Broken, "inconclusive"),
+            _ => draw(grid, Status::Broken, "inconclusive"),
         }
     }
 }

@@ -63,7 +63,7 @@ impl GateReport {
         let state = match self.digest.verdict.worst() {
             Evidence::Good => State::Passed,
             Evidence::Failure => State::Failed,
-            Evidence::Gap => State::Lost,
+            _ => State::Lost,
         };
         let reasons = self.blockers.iter().map(|blocker| Item {
             text: format!("{}: {}", blocker.target, blocker.message),

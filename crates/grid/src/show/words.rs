@@ -88,12 +88,12 @@ impl GateReport {
             (Evidence::Good, _) => Phrase::words(
                 "no test fails consistently or has stopped running, except for known ones",
             ),
-            (Evidence::Gap, first) => Phrase::words("the newest runs are inconclusive (")
+            (Evidence::Failure, _) => self.describe_failures(),
+            (_, first) => Phrase::words("the newest runs are inconclusive (")
                 .quote(first.map_or("there are no results".to_owned(), |first| {
                     format!("{}: {}", first.target, first.message)
                 }))
                 .and(")"),
-            (Evidence::Failure, _) => self.describe_failures(),
         }
     }
 

@@ -1,10 +1,11 @@
 //! The section of the HTML report that says whether the results prove conformance.
 
 use multibeam_reader::{Outcome, TargetRun};
+use multibeam_run_format::summary::TargetSummary;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_html::{Column, Markup, State, badge, html, table, verdict_banner};
-use multibeam_run_format::{Remark, RemarkKind, TargetJson};
+use multibeam_run_format::{Remark, RemarkKind, RunJson};
 use multibeam_text::{escape_unprintable, to_sentence};
 
 use super::FailureLinks;
@@ -32,9 +33,9 @@ struct TargetCertification<'a> {
 
 /// Whether certification is the purpose of the run, so that this section precedes the failures.
 pub(super) fn is_certification_run(run: &ReportInput) -> bool {
-    let summary = &run.summary;
-    let is_requested =
-        run.commands.is_some() && summary.requests_certification() && summary.rerun_of.is_none();
+    let is_requested = run
+        .record()
+        .is_some_and(|record| record.requests_certification() && record.rerun_of.is_none());
     is_requested || run.results.targets.iter().zip(&run.certificates).any(ran_most_required_tests)
 }
 
@@ -87,13 +88,21 @@ pub(super) fn section(run: &ReportInput, links: &FailureLinks<'_>) -> Markup {
         return html! { (verdict_banner(state, &answer)) (recorded_obstacles_and_notes(run)) };
     }
     let empty = empty_certificate();
-    let targets = run.summary.targets.iter().zip(&run.results.targets).enumerate();
-    let targets = targets.filter(|(_, (summary, _))| !run.summary.has_only_plugins(summary));
-    let targets = targets.map(|(index, (summary, target))| {
-        let certificate = run.certificate(index).unwrap_or(&empty);
-        target_certification(summary, target, certificate)
-    });
-    let targets: Vec<TargetCertification<'_>> = targets.collect();
+    let mut targets = Vec::new();
+    for (index, (summary, target)) in
+        run.summary.targets.iter().zip(&run.results.targets).enumerate()
+    {
+        let record = run.record().map(|record| (record, &record.targets[index]));
+        if !record.is_some_and(|(record, target)| record.has_only_plugins(target)) {
+            let caveat = record.and_then(|(_, target)| target.multi_cluster_warning());
+            targets.push(target_certification(
+                summary,
+                target,
+                run.certificate(index).unwrap_or(&empty),
+                caveat,
+            ));
+        }
+    }
     let (answer, headline) = overall_answer(run, &targets);
     let rows = html! {
         @for TargetCertification { name, certificate, answer, caveat, .. } in &targets {
@@ -149,9 +158,10 @@ fn passed_of_required(certificate: &Certificate) -> String {
 /// Determines a target's certification status. While the target is still running, only problems about failed specs are
 /// shown, because its result files list the specs that have yet to run as skipped.
 fn target_certification<'a>(
-    summary: &'a TargetJson,
+    summary: &'a TargetSummary,
     target: &TargetRun,
     certificate: &'a Certificate,
+    caveat: Option<String>,
 ) -> TargetCertification<'a> {
     let has_ended = summary.verdict.is_some();
     let failed: BTreeSet<&String> = target
@@ -168,7 +178,7 @@ fn target_certification<'a>(
         name: &summary.name,
         certificate,
         answer,
-        caveat: summary.multi_cluster_warning().filter(|_| answer == Some(ConformanceAnswer::Yes)),
+        caveat: caveat.filter(|_| answer == Some(ConformanceAnswer::Yes)),
         problems: certificate.problems.iter().filter(is_final).collect(),
     }
 }
@@ -217,7 +227,7 @@ fn overall_answer(run: &ReportInput, targets: &[TargetCertification<'_>]) -> (St
             .map(|answer| targets_with(Some(answer)));
     let unfinished = targets_with(None);
     if yes.len() == targets.len() {
-        let is_prevented = run.summary.has_run_level_blocker() && run.commands.is_some();
+        let is_prevented = run.record().is_some_and(RunJson::has_run_level_blocker);
         let obstacle = if is_prevented {
             "something else prevents certification"
         } else if targets.iter().any(|target| target.caveat.is_some()) {
@@ -311,7 +321,7 @@ fn describe_remark(remark: &Remark) -> String {
 
 /// The obstacles to certification and the notes for reviewers that `run.json` records.
 fn recorded_obstacles_and_notes(run: &ReportInput) -> Markup {
-    let summary = &run.summary;
+    let Some(summary) = run.record() else { return html! {} };
     let reasons = &summary.for_certificate().not_certifiable;
     html! {
         @if !reasons.is_empty() {

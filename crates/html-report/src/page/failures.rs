@@ -196,7 +196,8 @@ fn outages(run: &ReportInput, groups: &[FailureGroup<'_>], ran: &[Vec<SpecExecut
     );
     let mut lines = Vec::new();
     for index in (0..ran.len()).filter(|index| has_cluster(&run.results.targets[*index])) {
-        for session in session_timelines(&run.summary.targets[index], &ran[index]) {
+        let record = run.recorded_targets().get(index);
+        for session in session_timelines(&run.results.targets[index].name, record, &ran[index]) {
             let ran = || session.lanes.iter().flat_map(|lane| lane.ran.iter().copied());
             for outage in find_outages(ran()) {
                 let during = ran().filter(|ran| (outage.from..=outage.to).contains(&ran.to));

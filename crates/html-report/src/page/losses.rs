@@ -5,9 +5,9 @@ use multibeam_html::{Column, Markup, State, badge, html, table};
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::evidence::describe_lost_files;
 use multibeam_reader::{NoResultCause, Outcome, TargetRun};
-use multibeam_run_format::TargetJson;
 use multibeam_run_format::run_json::LostAttemptJson;
 use multibeam_run_format::summary::{Summary, TargetSummary};
+use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_text::{escape_unprintable, to_sentence};
 use std::collections::BTreeSet;
 
@@ -18,15 +18,15 @@ use crate::input::ReportInput;
 const MAX_LOSSES: usize = 200;
 
 pub(super) fn section(run: &ReportInput, summary: &Summary<'_>) -> Markup {
-    let targets = run.summary.targets.iter().zip(&summary.targets).zip(&run.results.targets);
+    let targets = summary.targets.iter().zip(&run.results.targets).enumerate();
     let parts: Vec<Markup> = targets
-        .map(|((target, target_summary), results)| {
-            target_losses(run, target, target_summary, results)
+        .map(|(index, (target, results))| {
+            target_losses(run, run.recorded_targets().get(index), target, results)
         })
         .filter(|part| !part.0.is_empty())
         .collect();
     html! {
-        @for problem in run.summary.merge_problems() { p { (render_message(&to_sentence(&problem.to_string()))) } }
+        @for problem in run.record().into_iter().flat_map(RunJson::merge_problems) { p { (render_message(&to_sentence(&problem.to_string()))) } }
         @for part in &parts { (part) }
         @for (target, results) in run.summary.targets.iter().zip(&run.results.targets) {
             @if let Some(lost) = &results.evidence.lost_files {
@@ -38,22 +38,22 @@ pub(super) fn section(run: &ReportInput, summary: &Summary<'_>) -> Markup {
 
 fn target_losses(
     run: &ReportInput,
-    target: &TargetJson,
-    summary: &TargetSummary,
+    record: Option<&TargetJson>,
+    target: &TargetSummary,
     results: &TargetRun,
 ) -> Markup {
     // Until a target finishes, specs that have not run are still queued.
-    let not_run = target.verdict.map_or(0, |_| summary.counts.not_run as usize);
+    let not_run = target.verdict.map_or(0, |_| target.counts.not_run as usize);
     html! {
-        @if not_run > 0 || summary.cause.is_some() {
+        @if not_run > 0 || target.cause.is_some() {
             p {
                 strong { (escape_unprintable(&target.name)) ": " }
                 @if not_run > 0 { (count(not_run, "spec")) " not run. " }
-                @if let Some(cause) = &summary.cause { "Reason: " (render_message(&cause.to_string())) "." }
+                @if let Some(cause) = &target.cause { "Reason: " (render_message(&cause.to_string())) "." }
             }
         }
-        @if !target.lost_attempts.is_empty() { (lost_attempts_table(run, target, results)) }
-        @for refused in target.refused_workers.iter().filter(|refused| !summary.is_caused_by(&refused.reason)) {
+        @if let Some(record) = record.filter(|record| !record.lost_attempts.is_empty()) { (lost_attempts_table(run, record, results)) }
+        @for refused in record.iter().flat_map(|record| &record.refused_workers).filter(|refused| !target.is_caused_by(&refused.reason)) {
             p {
                 strong { (escape_unprintable(&target.name)) ": " }
                 "worker " (escape_unprintable(&refused.worker)) " on " (escape_unprintable(&refused.cluster)) " was refused: "

@@ -17,9 +17,11 @@ pub(super) fn section(run: &ReportInput) -> Markup {
         Document { blocks: vec![Block::names(specs.to_vec())], rest: "all are in e2e.log" }.markup()
     };
     html! {
-        @for (target, results) in run.summary.targets.iter().zip(&run.results.targets) {
-            @let name = html! { strong { (escape_unprintable(&target.name)) ": " } };
-            @for sentence in unmatched_filters(&run.summary, target, results) { p { (name) (render_message(&sentence)) "." } }
+        @for (index, results) in run.results.targets.iter().enumerate() {
+            @let name = html! { strong { (escape_unprintable(&results.name)) ": " } };
+            @if let Some(record) = run.record() {
+                @for sentence in unmatched_filters(record, &record.targets[index], results) { p { (name) (render_message(&sentence)) "." } }
+            }
             @let skipped = results.skipped_by_reason();
             @let specs: usize = skipped.iter().map(|group| group.specs.len()).sum();
             @if specs > 0 {

@@ -30,7 +30,7 @@ pub(super) fn section(run: &ReportInput, plugins: &[Vec<PluginJson>]) -> Markup 
         }
     };
     let rows = html! {
-        @for (target, plugins) in run.summary.targets.iter().zip(plugins) {
+        @for (target, plugins) in run.recorded_targets().iter().zip(plugins) {
             @for plugin in plugins { (row(target, plugin)) }
         }
     };

@@ -1,6 +1,7 @@
 //! The section of the HTML report that lists each target's verdict, counts, labels, suite, and duration.
 
 use multibeam_html::{Column, Markup, badge, html, short_duration, table};
+use multibeam_reader::TargetRun;
 use multibeam_run_format::TargetJson;
 use multibeam_run_format::summary::{Summary, TargetSummary};
 use multibeam_text::{capitalize_first, escape_unprintable};
@@ -11,15 +12,15 @@ use crate::input::ReportInput;
 pub(super) fn section(run: &ReportInput, summary: &Summary<'_>) -> Markup {
     let count_columns = summary.counts().columns();
     let rows = html! {
-        @for (index, (target_json, target)) in run.summary.targets.iter().zip(&run.results.targets).enumerate() {
+        @for (index, (target_summary, target)) in summary.targets.iter().zip(&run.results.targets).enumerate() {
             tr {
-                th.short scope="row" { (escape_unprintable(&target_json.name)) }
-                td { (badge(verdict_badge_state(summary.status.targets[index].verdict), &summary.target_outcome_text(index))) }
-                @for column in &count_columns { td.number { (summary.targets[index].counts.count_for_column(column)) } }
-                td { (escape_unprintable(&format_labels(target_json))) }
+                th.short scope="row" { (escape_unprintable(&target.name)) }
+                td { (badge(verdict_badge_state(target_summary.verdict), &summary.target_outcome_text(index))) }
+                @for column in &count_columns { td.number { (target_summary.counts.count_for_column(column)) } }
+                td { (escape_unprintable(&format_labels(target))) }
                 td { (escape_unprintable(target.version.as_deref().unwrap_or_default())) }
-                td { (escape_unprintable(&describe_suite(target_json))) }
-                td { (actual_and_estimated_time(&summary.targets[index])) }
+                td { (escape_unprintable(&run.recorded_targets().get(index).map(describe_suite).unwrap_or_default())) }
+                td { (actual_and_estimated_time(target_summary)) }
             }
         }
     };
@@ -30,7 +31,7 @@ pub(super) fn section(run: &ReportInput, summary: &Summary<'_>) -> Markup {
     table("Results by target", &Vec::from_iter(columns), &rows)
 }
 
-fn format_labels(target: &TargetJson) -> String {
+fn format_labels(target: &TargetRun) -> String {
     let labels = target.labels.iter().map(|(key, value)| format!("{key}={value}"));
     labels.collect::<Vec<_>>().join(", ")
 }
@@ -41,7 +42,7 @@ fn describe_suite(target: &TargetJson) -> String {
 }
 
 fn actual_and_estimated_time(target: &TargetSummary) -> String {
-    match target.estimated_and_actual() {
+    match target.estimated_and_actual {
         Some((estimated, took)) => {
             format!("estimated {}, took {}", short_duration(estimated), short_duration(took))
         }

@@ -3,19 +3,51 @@
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
+use multibeam_model::timeline::Timeline;
 use multibeam_reader::attempt::{Attempt, AttemptFailure, Span};
 use multibeam_reader::output::{AttemptText, Event, Log, Step};
 use multibeam_reader::{Outcome, ReportedRunStatus, Run, TargetRun, Test, TestRole};
-use multibeam_run_format::Remark;
+use multibeam_run_format::run_json::SpecsJson;
+use multibeam_run_format::summary::{RunState, Summary};
+use multibeam_run_format::{Conclusion, Remark, RunJson, TargetJson};
 use serde_json::json;
 
-use super::render_standalone;
-use crate::input::{
-    Certificate, Commands, ConformanceAnswer, ConformanceListEntry, Problem, ReportInput,
-};
+use super::render_report;
+use crate::commands::Commands;
+use crate::input::{Certificate, ConformanceAnswer, ConformanceListEntry, Problem, ReportInput};
 
-fn page(run: &ReportInput) -> String {
-    render_standalone(run)
+/// The files of a run, which a test can change before it renders them.
+struct Files {
+    summary: RunJson,
+    targets: Vec<TargetRun>,
+    certificates: Vec<Option<Certificate>>,
+    timeline: Timeline,
+    earlier: Vec<Vec<TargetRun>>,
+}
+
+fn results(targets: &[TargetRun], started: i64) -> Run {
+    let mut results = Run::default();
+    results.targets = targets.to_vec();
+    results.started = Some(multibeam_model::Timestamp(started));
+    results
+}
+
+fn page(files: &Files) -> String {
+    let record = &files.summary;
+    let summary = Summary::from_run_json(record.clone(), RunState::from_run_json(record));
+    render_report(&ReportInput {
+        summary: summary.with_conclusion(Conclusion::new(record, Default::default())),
+        results: results(&files.targets, SECOND),
+        certificates: files.certificates.clone(),
+        timeline: files.timeline.clone(),
+        earlier: files.earlier.iter().map(|targets| results(targets, 0)).collect(),
+        commands: Some(Commands {
+            rerun: "again".to_owned(),
+            logs: "logs".to_owned(),
+            location: String::new(),
+        }),
+        ..ReportInput::default()
+    })
 }
 
 const SECOND: i64 = 1_000_000_000;
@@ -62,19 +94,31 @@ fn target(name: &str, failing: &[&str], passing: &[&str], message: &str) -> Targ
     Target { results, certificate: None }
 }
 
-fn run(targets: Vec<Target>) -> ReportInput {
-    let (mut results, certificates);
-    results = Run::default();
-    (results.targets, certificates) =
-        targets.into_iter().map(|target| (target.results, target.certificate)).unzip();
-    results.started = Some(multibeam_model::Timestamp(SECOND));
-    let commands =
-        Some(Commands { again: "again --spec".to_owned(), log: "logs --spec".to_owned() });
-    ReportInput {
-        certificates,
-        commands,
-        ..ReportInput::without_summary("20260101-000000-aaaa", results)
+fn target_json(target: &TargetRun) -> TargetJson {
+    let counts = target.counts();
+    let states = [(SpecState::Passed, counts.passed), (SpecState::Failed, counts.failed)];
+    TargetJson {
+        name: target.name.clone(),
+        dir: target.name.clone(),
+        clusters: vec![target.name.clone()],
+        verdict: Some(if counts.failed > 0 { Verdict::Failed } else { Verdict::Passed }),
+        specs: Some(SpecsJson {
+            selected: counts.selected(),
+            states: states.into(),
+            ..SpecsJson::default()
+        }),
+        ..TargetJson::default()
     }
+}
+
+fn run(targets: Vec<Target>) -> Files {
+    let (targets, certificates): (Vec<_>, _) =
+        targets.into_iter().map(|target| (target.results, target.certificate)).unzip();
+    let mut summary =
+        RunJson::new("20260101-000000-aaaa".to_owned(), GoTime::from_unix_nanos(SECOND));
+    summary.targets = targets.iter().map(target_json).collect();
+    summary.verdict = summary.targets.iter().filter_map(|target| target.verdict).max();
+    Files { summary, targets, certificates, timeline: Timeline::default(), earlier: Vec::new() }
 }
 
 /// The text of a page without its markup.

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use multibeam_html::{Column, Markup, html, table};
 use multibeam_model::timeline::LostAttemptSpan;
-use multibeam_run_format::TargetJson;
+use multibeam_run_format::summary::TargetSummary;
 use multibeam_text::escape_unprintable;
 
 use super::formatting::{count, format_duration};
@@ -24,7 +24,7 @@ const MAX_LISTED_SPECS: usize = 10;
 
 /// A session (one Ginkgo run on one cluster) and its target.
 struct TargetSession<'a> {
-    target: &'a TargetJson,
+    target: &'a TargetSummary,
     session: SessionTimeline<'a>,
     /// Whether the session is on a target's critical path.
     is_critical: bool,
@@ -40,8 +40,8 @@ impl TargetSession<'_> {
 /// `ran` has the executions of each target.
 pub(super) fn section(run: &ReportInput, ran: &[Vec<SpecExecution>]) -> Markup {
     let mut entries = Vec::new();
-    for (summary, ran) in run.summary.targets.iter().zip(ran) {
-        let sessions = session_timelines(summary, ran);
+    for (index, (summary, ran)) in run.summary.targets.iter().zip(ran).enumerate() {
+        let sessions = session_timelines(&summary.name, run.recorded_targets().get(index), ran);
         entries.extend(sessions.into_iter().map(|session| TargetSession {
             target: summary,
             session: with_losses(run, session),

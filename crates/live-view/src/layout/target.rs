@@ -58,7 +58,7 @@ struct ColumnWidths {
 
 /// The progress table of all targets.
 pub(super) struct ProgressTable<'a> {
-    status: &'a RunStatus,
+    live: Option<&'a RunStatus>,
     now: Timestamp,
     rows: Vec<Row>,
     columns: ColumnWidths,
@@ -66,22 +66,22 @@ pub(super) struct ProgressTable<'a> {
 
 impl<'a> ProgressTable<'a> {
     pub(super) fn new(summary: &'a Summary<'_>, now: Timestamp, width: usize) -> Self {
-        let status = &*summary.status;
         let verbose = width >= MIN_WIDTH_FOR_WORDS;
-        let mut rows: Vec<Row> =
-            (0..status.targets.len()).map(|index| Row::new(summary, index, now, verbose)).collect();
+        let mut rows: Vec<Row> = (0..summary.targets.len())
+            .map(|index| Row::new(summary, index, now, verbose))
+            .collect();
         let columns = ColumnWidths::for_rows(&rows, width);
         let names: Vec<String> = rows.iter().map(|row| row.name.clone()).collect();
         for (row, name) in rows.iter_mut().zip(shorten_keeping_distinct(&names, columns.name)) {
             row.name = name;
         }
-        Self { status, now, rows, columns }
+        Self { live: summary.live.as_deref(), now, rows, columns }
     }
 
     /// How many lines [`ProgressTable::detailed`] needs.
     pub(super) fn detailed_height(&self) -> usize {
-        let targets = 0..self.status.targets.len();
-        let clusters = targets.map(|index| clusters_shown(self.status, index).len());
+        let Some(status) = self.live else { return self.rows.len() };
+        let clusters = (0..self.rows.len()).map(|index| clusters_shown(status, index).len());
         self.rows.len() + clusters.sum::<usize>()
     }
 
@@ -107,8 +107,9 @@ impl<'a> ProgressTable<'a> {
         let mut lines = Vec::new();
         for (index, row) in self.rows.iter().enumerate() {
             lines.push(self.line(row));
-            for cluster in clusters_shown(self.status, index) {
-                lines.push(cluster_line(self.status, index, *cluster, self.now));
+            let Some(status) = self.live else { continue };
+            for cluster in clusters_shown(status, index) {
+                lines.push(cluster_line(status, index, *cluster, self.now));
             }
         }
         lines
@@ -154,10 +155,10 @@ fn padding(column: usize, text: &str) -> String {
 
 impl Row {
     fn new(summary: &Summary<'_>, index: usize, now: Timestamp, verbose: bool) -> Self {
-        let (target, counts) = (&summary.status.targets[index], summary.targets[index].counts);
-        // A failed suite hook, such as `BeforeSuite`, is not counted as a spec, but must still show as a failure.
-        let has_failure =
-            summary.failures(index).any(|failure| failure.attempt.is_none() && !failure.lost);
+        let target = &summary.targets[index];
+        let counts = target.counts;
+        // A failed suite node, such as `BeforeSuite`, is not counted as a spec, but must still show as a failure.
+        let other_failures = u32::try_from(target.failures_outside_of_specs()).unwrap_or(u32::MAX);
         let number = |number: u32, word: &str, sign: &str| match number {
             0 => String::new(),
             n if verbose => format!("{n} {word}"),
@@ -170,12 +171,12 @@ impl Row {
                 0 => 0.0,
                 total => f64::from(counts.finished()) / f64::from(total),
             },
-            count: if target.prepared {
+            count: if target.is_prepared {
                 format!("{}/{}", counts.finished(), counts.selected())
             } else {
                 String::new()
             },
-            failed: number(counts.failed.max(has_failure.into()), "failed", "✗"),
+            failed: number(counts.failed.saturating_add(other_failures), "failed", "✗"),
             interrupted: number(counts.interrupted, "interrupted", "!"),
             lost: number(
                 target.lost_attempts,
@@ -183,7 +184,11 @@ impl Row {
                 "↻",
             ),
             // Empty for a running target, because the view's header shows the remaining time.
-            time: target.ended.map(|_| time_text(summary, index, now, verbose)).unwrap_or_default(),
+            time: if target.has_ended {
+                time_text(summary, index, now, verbose)
+            } else {
+                String::new()
+            },
             ended: target.verdict.is_some(),
         }
     }
@@ -230,20 +235,20 @@ fn allocate_column(remaining: &mut usize, width: usize) -> usize {
 
 /// A target's duration, or its remaining time if it is still running.
 pub fn time_text(summary: &Summary<'_>, index: usize, now: Timestamp, verbose: bool) -> String {
-    let target = &summary.status.targets[index];
-    match target.ended.and(summary.targets[index].elapsed).map(short_duration) {
+    let target = &summary.targets[index];
+    match target.elapsed.filter(|_| target.has_ended).map(short_duration) {
         Some(took) if verbose => format!("in {took}"),
         Some(took) => took,
-        None if target.prepared && target.verdict.is_none() && summary.state.is_under_way() => {
-            time_left(&summary.status, index..index + 1, now) + if verbose { " left" } else { "" }
+        None if target.is_prepared && target.verdict.is_none() && summary.state.is_under_way() => {
+            time_left(summary, index..index + 1, now) + if verbose { " left" } else { "" }
         }
         None => String::new(),
     }
 }
 
 /// The remaining time of `targets`, in a short form.
-pub(super) fn time_left(status: &RunStatus, targets: Range<usize>, now: Timestamp) -> String {
-    let left = eta::time_left_text(status, targets, now);
+pub(super) fn time_left(summary: &Summary<'_>, targets: Range<usize>, now: Timestamp) -> String {
+    let left = summary.live.as_deref().and_then(|status| eta::time_left_text(status, targets, now));
     left.as_deref().map_or("–", |left| left.trim_start_matches("about ")).to_owned()
 }
 
@@ -255,7 +260,7 @@ fn sessions(status: &RunStatus, target: usize) -> impl Iterator<Item = &SessionS
 
 /// The state of a target, from the phases of its clusters.
 pub fn state_label(summary: &Summary<'_>, index: usize) -> (Role, String) {
-    let (status, target) = (&*summary.status, &summary.status.targets[index]);
+    let target = &summary.targets[index];
     if let Some(verdict) = target.verdict {
         let text = match verdict {
             Verdict::Environment => "environment".to_owned(),
@@ -263,10 +268,12 @@ pub fn state_label(summary: &Summary<'_>, index: usize) -> (Role, String) {
         };
         return (verdict_role(verdict), text);
     }
-    if !matches!(summary.state, RunState::Running | RunState::Cancelling) {
+    let (RunState::Running | RunState::Cancelling, Some(status)) =
+        (summary.state, summary.live.as_deref())
+    else {
         return (Role::Dim, summary.target_outcome_text(index));
-    }
-    if !target.prepared {
+    };
+    if !target.is_prepared {
         return (Role::Dim, "preparing".to_owned());
     }
     let phases = || sessions(status, index).map(|session| session.phase);

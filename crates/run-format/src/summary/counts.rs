@@ -1,14 +1,16 @@
 //! Counts a run's selected specs by result.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::iter::Sum;
 
 use multibeam_model::outcome::SpecState;
-use multibeam_model::status::{RunStatus, TargetStatus};
+
 use multibeam_text::count;
 use serde::Serialize;
 
-use super::Interruption;
+use super::failure::{FailureEnding, FailureSubject, ListedFailure};
+use super::interruption::Interruption;
 
 /// How many selected specs have each result. Each spec is counted once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -38,47 +40,45 @@ fn is_zero(number: &u32) -> bool {
 }
 
 impl SpecResultCounts {
-    /// The counts of a target (one cluster configuration under test), from its live status.
-    pub fn from_live_status(target: &TargetStatus) -> Self {
-        Self::within_run(&RunStatus::default(), target)
-    }
-
-    /// The counts of one of the targets of a run that may still be under way.
-    pub fn within_run(run: &RunStatus, target: &TargetStatus) -> Self {
-        Self::from_status(target, &Interruption::from_live_status(run, target))
-    }
-
     /// Counts a target's specs. Those in Ginkgo's `interrupted` state are split three ways: `interrupted` if a stop or
-    /// a cancellation ended them, `lost` if they were lost, and otherwise `failed`, as after a timeout.
-    pub(super) fn from_status(target: &TargetStatus, interruption: &Interruption) -> Self {
-        let count_in_state = |state| target.states.get(&state).copied().unwrap_or_default();
-        let states = || target.states.iter();
-        let reported_count = saturating_sum(states().map(|(_, number)| *number));
+    /// a cancellation ended them, `lost` if they were lost, and otherwise `failed`, as after a timeout. `done` includes
+    /// the specs that `states` lacks because they finished before a resume.
+    pub(super) fn new(
+        states: &BTreeMap<SpecState, u32>,
+        selected: u32,
+        done: u32,
+        failures: &[ListedFailure],
+        interruption: &Interruption,
+    ) -> Self {
+        let count_in_state = |state| states.get(&state).copied().unwrap_or_default();
+        let reported_count = saturating_sum(states.values().copied());
         let ginkgo_interrupted = count_in_state(SpecState::Interrupted);
-        let interrupted_entries =
-            target.failures.iter().filter(|entry| entry.state == SpecState::Interrupted);
-        let other_causes = interrupted_entries
-            .filter(|entry| !interruption.was_merely_interrupted(&entry.spec, entry.state));
-        let lost = saturating_sum(other_causes.clone().map(|entry| entry.lost.into()))
-            .min(ginkgo_interrupted);
-        let other_causes = saturating_sum(other_causes.map(|_| 1));
+        let count_with_ending = |ending| {
+            let specs = failures.iter().filter(|failure| {
+                failure.subject == FailureSubject::Spec
+                    && failure.state == SpecState::Interrupted
+                    && failure.ending == ending
+            });
+            saturating_sum(specs.map(|_| 1))
+        };
+        let lost = count_with_ending(FailureEnding::Lost).min(ginkgo_interrupted);
         let interrupted = if interruption.may_have_occurred() {
-            ginkgo_interrupted.saturating_sub(other_causes)
+            (ginkgo_interrupted - lost).saturating_sub(count_with_ending(FailureEnding::Failed))
         } else {
             0
         };
-        let failures = saturating_sum(
-            states().filter(|(entry, _)| entry.is_failure()).map(|(_, number)| *number),
+        let unsuccessful = saturating_sum(
+            states.iter().filter(|(state, _)| state.is_failure()).map(|(_, number)| *number),
         );
         Self {
             passed: count_in_state(SpecState::Passed),
-            failed: failures.saturating_sub(interrupted + lost),
+            failed: unsuccessful.saturating_sub(interrupted + lost),
             interrupted,
             lost,
             skipped: count_in_state(SpecState::Skipped),
             pending: count_in_state(SpecState::Pending),
-            done_before: target.done.saturating_sub(reported_count),
-            not_run: target.selected.saturating_sub(target.done.max(reported_count)),
+            done_before: done.saturating_sub(reported_count),
+            not_run: selected.saturating_sub(done.max(reported_count)),
         }
     }
 

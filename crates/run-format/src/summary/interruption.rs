@@ -35,8 +35,7 @@ impl Interruption {
         }
     }
 
-    /// Determines from a run's live status whether one of its targets was stopped or cancelled. Specs that a stop
-    /// interrupts have no events, so only a status that was read from files can have them.
+    /// Determines from a run's live status whether one of its targets was stopped or cancelled.
     pub fn from_live_status(run: &RunStatus, target: &TargetStatus) -> Self {
         let is_ending = run.cancelling || last_activity(run).is_none();
         let is_cut_short =

@@ -9,7 +9,7 @@ use super::last_activity;
 use crate::run_json::RunJson;
 
 /// A run's lifecycle state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RunState {
     /// Listing specs, checking clusters, or starting workers.
     Starting,
@@ -32,6 +32,7 @@ pub enum RunState {
     /// Failed or was stopped before the first spec.
     NotStarted,
     /// The run's files were written before it finished, and nothing shows whether its process is still running.
+    #[default]
     Unknown,
 }
 

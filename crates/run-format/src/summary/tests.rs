@@ -31,7 +31,7 @@ fn run(keys: &Value, verdict: &Value, cause: &Value) -> RunJson {
 }
 
 fn summary(run: &RunJson) -> Summary<'static> {
-    Summary::from_run_json(run, RunState::from_run_json(run), &RunStatus::default())
+    Summary::from_run_json(run.clone(), RunState::from_run_json(run))
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn an_interrupted_spec_has_failed_unless_its_run_was_cut_short() {
         };
         assert_eq!(summary.counts(), SpecResultCounts { failed, interrupted, ..rest }, "{keys}");
         assert_eq!((summary.counts().selected(), summary.counts().finished()), (6, 3 + failed));
-        assert_eq!(summary.failures(0).count(), 1 + failed as usize);
+        assert_eq!(summary.failure_count(), 1 + failed as usize);
         assert_eq!(summary.outcome_text(), outcome);
         assert_eq!(summary.targets[0].cause.as_ref().map(HaltCause::to_string).as_deref(), cause);
         assert_eq!(summary.elapsed().is_some(), keys.get("ended").is_some());
@@ -95,7 +95,7 @@ fn the_estimate_is_compared_with_the_suite_and_not_its_plugins() {
     target.started = Some(run.started);
     target.ended = serde_json::from_value(json!("2026-01-01T00:01:00Z")).unwrap();
     let expected = (Duration::from_secs(5), Duration::from_secs(7));
-    assert_eq!(summary(&run).targets[0].estimated_and_actual(), Some(expected));
+    assert_eq!(summary(&run).targets[0].estimated_and_actual, Some(expected));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_run_has_passed_only_if_its_job_has() {
     let outcome = |kinds: &[ProblemKind]| {
         let problems = kinds.iter().copied().map(Problem::new).collect();
         let conclusion = Conclusion::new(&run, Triage { problems, ..Triage::default() });
-        summary(&run).with_conclusion(Some(conclusion)).outcome_text()
+        summary(&run).with_conclusion(conclusion).outcome_text()
     };
     assert_eq!(outcome(&[]), "passed");
     assert_eq!(outcome(&[ProblemKind::MaskedByStop]), "failed");
@@ -117,5 +117,20 @@ fn a_run_has_passed_only_if_its_job_has() {
     ] {
         assert_eq!(outcome(&[kind]), "incomplete");
     }
-    assert_eq!(summary(&run).with_conclusion(None).outcome_text(), "incomplete");
+}
+
+#[test]
+fn a_suite_node_counts_once_unless_it_was_only_interrupted() {
+    let mut run = run(&json!({"resumable": true}), &json!("incomplete"), &json!(STOPPED_CAUSE));
+    run.targets[0].failed_nodes = serde_json::from_value(json!([
+        {"node": "AfterSuite", "state": "interrupted"},
+        {"node": "BeforeSuite", "state": "failed"},
+        {"node": "BeforeSuite", "state": "panicked"},
+        {"node": "ReportAfterSuite", "text": "a", "state": "failed"},
+        {"node": "ReportAfterSuite", "text": "b", "state": "failed"},
+    ]))
+    .unwrap();
+    let summary = summary(&run);
+    assert_eq!(summary.failure_count(), 2 + 3);
+    assert!(summary.targets[0].describe_counts().ends_with("1 skipped, 3 suite nodes failed"));
 }

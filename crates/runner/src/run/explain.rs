@@ -3,9 +3,9 @@
 
 use futures::FutureExt as _;
 use multibeam_coordinator::files::folder::TargetFileWriter;
+use multibeam_files::shown_path;
 use multibeam_runs::grpc::server::host_name;
 use multibeam_support::notice::Notices;
-use multibeam_support::shown_path::shown_path;
 use multibeam_worker::agent::PendingProbe;
 
 use super::control::Control;

@@ -1,10 +1,10 @@
 //! The values that the caller gets when a run has ended or was detached.
 
 use multibeam_model::status::RunStatus;
-use multibeam_reader::RunResults;
+use multibeam_reader::{OwnRun, RunResults};
 use multibeam_run_format::layout::RunDirectory;
+use multibeam_run_format::summary::RunState;
 use multibeam_run_format::{Conclusion, RunJson};
-use multibeam_runs::conclusion::read_conclusion;
 use multibeam_runs::page::HtmlReport;
 use multibeam_support::error::Error;
 
@@ -37,9 +37,20 @@ impl Outcome {
     /// # Errors
     /// When the files of the run are damaged.
     pub fn conclusion(&self) -> Result<Conclusion, Error> {
-        read_conclusion(&RunResults {
-            directory: self.directory.path().to_owned(),
-            summary: self.summary.clone(),
-        })
+        Ok(self.open()?.conclusion)
+    }
+
+    /// The run with its plugins, its counts, and its conclusion.
+    ///
+    /// # Errors
+    /// When the files of the run are damaged.
+    pub fn open(&self) -> Result<OwnRun, Error> {
+        let mut summary = self.summary.clone();
+        let mut state = RunState::from_run_json(&summary);
+        if self.status.verdict.is_none() {
+            summary = summary.stopped();
+            state = RunState::Stopped;
+        }
+        Ok(OwnRun::new(RunResults { directory: self.directory.path().to_owned(), summary }, state)?)
     }
 }

@@ -68,7 +68,7 @@ pub(super) async fn prepare_run(
             let stored_request = RunRequest::load(&directory)?;
             let has_stored_options = stored_request.is_some();
             let original =
-                stored_request.unwrap_or_else(|| stored::reconstruct_request(&directory));
+                stored_request.map_or_else(|| stored::reconstruct_request(&directory), Ok)?;
             let source = run.flags.take_kubeconfig_source(
                 &original.flag_digests,
                 !original.new_kubeconfigs.is_empty(),

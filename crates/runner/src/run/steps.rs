@@ -17,6 +17,7 @@
 //! [`execute`] calls steps 2 and 3, and [`run_in_this_process`] or [`run_on_service`] the others.
 //! docs/internals/architecture.md has the phases of these steps, and what happens to a test during step 5.
 
+use multibeam_reader::own::read_triage;
 use std::future::{pending, ready};
 
 use futures::future::OptionFuture;
@@ -179,7 +180,7 @@ async fn execute(mut run: ResolvedRun, caller: CallerChannel) -> Result<Outcome,
     let has_started = locked_run.dir_lock.phase() != Phase::Active(Activity::Resuming);
     // Write the error marker file, so that the CI job counts as failed even if its summary shows only passes and known
     // failures.
-    if outcome.is_err() && has_started && has_complete_results(locked_run.directory()) {
+    if outcome.is_err() && has_started && may_have_complete_results(locked_run.directory()) {
         let _ = write_with_checksum(&locked_run.dir_lock, ERROR_MARKER_FILE, b"");
     }
     locked_run.release(outcome.as_ref().err()).await;
@@ -211,9 +212,11 @@ async fn check_and_prepare(run: &mut ResolvedRun) -> Result<PreparedRun, Error> 
     }
 }
 
-fn has_complete_results(directory: &RunDirectory) -> bool {
-    find::read_summary(directory)
-        .is_some_and(|summary| matches!(summary.verdict, Some(Verdict::Passed | Verdict::Failed)))
+/// Whether the run's files could be taken for complete results. Those that cannot be read now may be readable later.
+fn may_have_complete_results(directory: &RunDirectory) -> bool {
+    let is_complete =
+        |summary: RunJson| matches!(summary.verdict, Some(Verdict::Passed | Verdict::Failed));
+    find::read_summary(directory).map_or(true, |summary| summary.is_some_and(is_complete))
 }
 
 async fn run_on_service(
@@ -342,7 +345,7 @@ async fn skip_suite(
     summary: RunJson,
     caller: &CallerChannel,
 ) -> Result<EndedRun, Error> {
-    let problems = triage_file::read_triage(dir_lock.path()).unwrap_or_default().problems;
+    let problems = read_triage(dir_lock.path()).unwrap_or_default().problems;
     let is_triage_pending =
         problems.iter().any(|problem| problem.kind == ProblemKind::TriageUnfinished);
     enter_phase_and_reset(run, dir_lock, FinishingStep::CleanUp.into(), is_triage_pending)?;
@@ -378,7 +381,7 @@ fn final_phase(ended: &mut EndedRun, control: &Control) -> Result<Phase, Error> 
     let mut results = RunResults::in_directory(ended.dir_lock.path().to_owned())?;
     results.summary = run_json::compose_run_summary(results.summary, &phase, &results.directory);
     run_json::write_run_json(&ended.dir_lock, &results.summary)?;
-    ended.summary = results.with_plugins().summary;
+    ended.summary = results.summary;
     ended.status.verdict = ended.summary.verdict;
     Ok(phase)
 }

@@ -1,6 +1,7 @@
 //! Triage, the last steps of a run: classifies its failures as known, flaky, or consistent, which may include retrying
 //! failed specs. The reports are written first, so they survive if the job is killed.
 
+use multibeam_reader::own::read_triage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -105,7 +106,7 @@ async fn rewrite_reports(run: &ResolvedRun, ended: &mut EndedRun) -> Result<(), 
         ended.report_copy_result =
             reports.copy_reports(ended.dir_lock.directory(), &results.summary);
     }
-    ended.summary = results.with_plugins().summary;
+    ended.summary = results.summary;
     ended.status.verdict = ended.summary.verdict;
     Ok(())
 }
@@ -142,7 +143,7 @@ pub(super) async fn confirm_failures(
     }
     let confirmation = async {
         let results = RunResults::in_directory(directory.path().to_owned())?;
-        let mut triage = triage_file::read_triage(&results.directory)?;
+        let mut triage = read_triage(&results.directory)?;
         let dir_lock = if let Some(dir_lock) = dir_lock {
             enter_phase(dir_lock, FinishingStep::Retries.into());
             let follow_up = FollowUpRun::new(

@@ -1,6 +1,7 @@
 //! Decides whether a run can be certified whose files are on a coordinator. That knows only whether certification was
 //! requested.
 
+use multibeam_html_report::findings::CertificationAnswer;
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -10,8 +11,7 @@ use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::files::private_temp_dir;
 
 use super::{
-    CertificationAnswer, is_certification_candidate, record_answers, required_test_lists,
-    verify_target,
+    answer_for, is_certification_candidate, record_answers, required_test_lists, verify_target,
 };
 use crate::fetch::{fetch_summary, fetch_target_files};
 use crate::grpc::served::RunClient;
@@ -53,7 +53,7 @@ async fn fetch_answer(
     let verify = move || {
         let target = &run.targets[index];
         let verification = verify_target(&run, target, scratch.path(), &required_test_lists());
-        CertificationAnswer { target: target.name.clone(), verification }
+        answer_for(target, verification)
     };
     tokio::task::spawn_blocking(verify).await.or_fail(ErrorKind::Environment)
 }

@@ -27,9 +27,9 @@ use crate::paste::{RunAt, format_command};
 /// repeated call adds only new requests. A failure is reported as a notice, and does not change the run's outcome.
 pub fn collect_api_coverage(directory: &Path, notices: &Notices) {
     let Some(sources) = AuditSources::load(directory) else { return };
-    let Some(run_results) = RunResults::try_in_directory(directory) else { return };
     notices.info("reading the audit events of the run");
-    if let Err(error) = add_to_store(&sources, &run_results, notices) {
+    let run_results = RunResults::in_directory(directory.to_owned()).map_err(Error::from);
+    if let Err(error) = run_results.and_then(|results| add_to_store(&sources, &results, notices)) {
         let _ = notices.announce_error(error.with_context("while measuring the API coverage"));
     }
 }

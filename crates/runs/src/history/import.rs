@@ -106,7 +106,7 @@ impl DurationImport {
 
     /// Imports the durations of the tests that had one attempt. Runs with `--repeat` are skipped.
     fn import_run(&mut self, location: &RunLocation, labels: &Labels) -> Result<(), ImportError> {
-        let summary = RunResults::try_in_directory(&location.path).map(|results| results.summary);
+        let summary = RunResults::find(&location.path)?.map(|results| results.summary);
         if summary.as_ref().is_some_and(|run| run.is_repeated()) {
             return Ok(());
         }

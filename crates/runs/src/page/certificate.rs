@@ -5,16 +5,16 @@ use std::path::Path;
 
 use multibeam_conformance::catalog::Test;
 use multibeam_conformance::rules::{Level, Outcome, Rule, Status};
-use multibeam_conformance::{Evidence, Verdict, VerificationReport, verify_with};
-use multibeam_html_report::input::{Certificate, ConformanceAnswer, ConformanceListEntry, Problem};
+use multibeam_conformance::{Evidence, VerificationReport, verify_with};
+use multibeam_html_report::input::{Certificate, ConformanceListEntry, Problem};
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT};
 use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_support::error::Error;
 
 use crate::certification::{
-    default_verification_request, read_certification_files, required_test_lists,
-    verify_certifiability,
+    conformance_answer, default_verification_request, read_certification_files,
+    required_test_lists, verify_certifiability,
 };
 
 /// Verifies a target's results. Returns the report section and the full result; `None` if no conformance test ran.
@@ -66,11 +66,7 @@ fn build_certificate(evidence: &Evidence, verification: &VerificationReport) -> 
     problems.sort_by_key(|problem| !problem.counts);
     Certificate {
         test_list: verification.describe_test_list().unwrap_or_default(),
-        answer: match verification.verdict {
-            Verdict::Verified => ConformanceAnswer::Yes,
-            Verdict::CouldNotTell => ConformanceAnswer::Unknown,
-            Verdict::NotVerified => ConformanceAnswer::No,
-        },
+        answer: conformance_answer(verification.verdict),
         release: verification.claim.map(|claim| claim.minor.to_string()).unwrap_or_default(),
         required: verification.required,
         passed: verification.passed,
@@ -132,6 +128,8 @@ fn test_name(finding: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use multibeam_html_report::input::ConformanceAnswer;
+
     use super::*;
 
     #[test]

@@ -1,15 +1,16 @@
 //! The HTML report of a Multibeam run that is inside of an archive or a directory. Its `run.json` says how it ended,
 //! which the result files of its targets do not.
 
+use multibeam_html_report::page::render_report;
 use std::path::Path;
 
 use multibeam_reader::unpack::UnpackedRuns;
-use multibeam_reader::{ReadError, RunLocationKind, RunResults};
+use multibeam_reader::{OwnRun, ReadError, RunLocationKind};
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_support::error::Error;
 
 use super::run_data;
-use crate::conclusion::conclusion_in;
+
 use crate::paste::RunAt;
 
 /// Renders the report of the only Multibeam run in `path`, if there are no other results, or if it is incomplete.
@@ -20,8 +21,9 @@ pub(super) fn render_enclosed_run(path: &Path) -> Result<Option<String>, Error> 
     let unpacked = UnpackedRuns::at(path)?;
     let own = unpacked.locations.iter().filter(|place| place.kind == RunLocationKind::Own);
     let own = Vec::from_iter(own.map(|place| RunDirectory::at(&place.path)));
-    let is_incomplete =
-        |run: &&RunDirectory| !conclusion_in(run.path()).is_some_and(|end| end.is_complete());
+    let is_incomplete = |run: &&RunDirectory| {
+        !OwnRun::in_directory(run.path()).is_ok_and(|own| own.conclusion.is_complete())
+    };
     let run = match (&own[..], own.iter().find(is_incomplete)) {
         ([run], Some(_)) => run,
         ([run], None) if unpacked.locations.len() == 1 => run,
@@ -37,7 +39,7 @@ pub(super) fn render_enclosed_run(path: &Path) -> Result<Option<String>, Error> 
 }
 
 fn render(directory: &Path) -> Result<String, Error> {
-    let results = match RunResults::in_directory(directory.to_owned()) {
+    let results = match OwnRun::in_directory(directory) {
         Err(ReadError::NoSummary { .. }) => {
             return Err(Error::input(
                 "it has no results, because it was killed, or is still running",
@@ -46,8 +48,8 @@ fn render(directory: &Path) -> Result<String, Error> {
         results => results?,
     };
     let parent = directory.parent().unwrap_or(directory);
-    let mut data = run_data::load(results, parent, RunAt::Here(parent))?;
+    let mut data = run_data::load(&results, parent, RunAt::Here(parent))?;
     // They would name a temporary directory.
     data.run.commands = None;
-    Ok(run_data::render_html(&data, directory, false))
+    Ok(render_report(&data.run))
 }

@@ -39,5 +39,5 @@ pub(super) fn load_report_data(path: &Path, notices: &Notices) -> Result<ReportI
         evidence.filter(|_| has_conformance_tests(target)).map(foreign_certification_section)
     });
     let certificates = certificates.collect();
-    Ok(ReportInput { certificates, ..ReportInput::without_summary(&path.to_string_lossy(), run) })
+    Ok(ReportInput { certificates, ..ReportInput::from_results(&path.to_string_lossy(), run) })
 }

@@ -133,7 +133,7 @@ pub(super) async fn fetch_run_with_summary(
             &mut run,
             &expected,
             summary,
-            Triage { test_main_unchecked, ..Triage::default() },
+            &Triage { test_main_unchecked, ..Triage::default() },
         );
     }
     Ok((run, findings.err()))

@@ -1,5 +1,6 @@
 //! Reads the options of runs that were stored without an `options.json`.
 
+use multibeam_support::error::Error;
 use std::path::PathBuf;
 
 use multibeam_run_format::layout::RunDirectory;
@@ -16,7 +17,10 @@ use crate::triage::classify::requests_certification;
 const FORMAT: u32 = 1;
 
 /// Reconstructs the options of a run that has no `options.json`, as far as possible.
-pub fn reconstruct_request(directory: &RunDirectory) -> RunRequest {
+///
+/// # Errors
+/// When its `run.json` is damaged.
+pub fn reconstruct_request(directory: &RunDirectory) -> Result<RunRequest, Error> {
     #[derive(Deserialize)]
     struct ReportDirFile {
         format: u32,
@@ -30,6 +34,6 @@ pub fn reconstruct_request(directory: &RunDirectory) -> RunRequest {
         request.options.set_report_dir(Some(ReportDir { path, prefix }));
     }
     request.is_certified =
-        find::read_summary(directory).is_some_and(|summary| requests_certification(&summary));
-    request
+        find::read_summary(directory)?.is_some_and(|summary| requests_certification(&summary));
+    Ok(request)
 }

@@ -330,6 +330,7 @@ fn add_part(merged: &mut TargetJson, mut source: TargetJson, renamer: &PartRenam
     merged.failures.extend(source.failures);
     merged.sessions.extend(source.sessions);
     merged.lost_attempts.extend(source.lost_attempts);
+    merged.failed_nodes.extend(source.failed_nodes);
     merged.failed_processes.extend(source.failed_processes);
     merged.refused_workers.extend(source.refused_workers);
     merged.cut_output.extend(source.cut_output);

@@ -11,8 +11,8 @@ use std::{fs, io};
 
 use multibeam_kubernetes::kubeconfig::resolve_context;
 use multibeam_kubernetes::{Cluster, ClusterAccess, ClusterError, Identity, Timeouts};
-use multibeam_model::status::RunStatus;
-use multibeam_reader::RunResults;
+use multibeam_reader::OwnRun;
+
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_run_format::TargetJson;
 use multibeam_run_format::export::ExportMetadata;
@@ -22,9 +22,9 @@ use multibeam_runner::run_file::clusters::strip_cluster_prefix;
 use multibeam_runs::access::RunAccess;
 use multibeam_runs::conclusion::{is_run_active, wait_for_run_files};
 use multibeam_runs::export::sonobuoy_archive;
+use multibeam_runs::open::{Depth, OpenedRun, open_run};
 use multibeam_runs::paste::{RunAt, format_command};
 use multibeam_runs::snapshots::SNAPSHOTS_DIR;
-use multibeam_runs::status;
 use multibeam_support::cache;
 use multibeam_support::error::Error;
 use multibeam_support::files::{read_limited, read_text, write_error, write_file};
@@ -192,19 +192,27 @@ impl CurrentRunLink {
     }
 
     /// The path of a finished run's archive, and the name that Sonobuoy would give it. The archive is created on first use.
-    pub(super) fn ensure_archive(&self, results: &RunResults) -> Result<(PathBuf, String), Error> {
+    pub(super) fn ensure_archive(&self, results: &OwnRun) -> Result<(PathBuf, String), Error> {
         let target = only_target(results)?;
-        let directory = results.directory.join("sonobuoy");
+        let directory = results.files.directory.join("sonobuoy");
         let path = directory.join(format!("{}.tar.gz", target.dir));
         let modified_at = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
         // Also recreate an archive that is older than `run.json`, as after a resume.
-        if modified_at(&path) <= modified_at(&RunDirectory::at(&results.directory).run_json_path())
+        if modified_at(&path)
+            <= modified_at(&RunDirectory::at(&results.files.directory).run_json_path())
         {
-            let has_journals = !RunDirectory::at(&results.directory)
+            let has_journals = !RunDirectory::at(&results.files.directory)
                 .internal_dir()
                 .join(NO_SYSTEMD_LOGS_MARKER)
                 .exists();
-            sonobuoy_archive(results, target, None, has_journals, &self.namespace, &directory)?;
+            sonobuoy_archive(
+                &results.files,
+                target,
+                None,
+                has_journals,
+                &self.namespace,
+                &directory,
+            )?;
         }
         Ok((path, archive_name(results)?))
     }
@@ -251,18 +259,13 @@ impl CurrentRun {
         wait_for_run_files(&self.directory).await;
     }
 
-    /// The live status of the suite, while the run's process serves it.
-    pub(super) async fn status(&self) -> Option<RunStatus> {
-        match RunAccess::in_directory(self.directory.clone(), &self.notices)
-            .await
-            .map_err(|error| self.notices.warn(error))
-            .ok()?
-        {
-            RunAccess::Service(client) | RunAccess::Running(_, client) => {
-                status::fetch_current_status(&client).await.ok()
-            }
-            RunAccess::Starting(_) | RunAccess::Finishing(..) | RunAccess::Idle(_) => None,
-        }
+    /// The run as it is now. If it cannot be opened, the user is warned.
+    pub(super) async fn open(&self) -> Option<OpenedRun> {
+        let opened = async {
+            let access = RunAccess::in_directory(self.directory.clone(), &self.notices).await?;
+            open_run(access, Depth::Glance, &self.notices).await
+        };
+        opened.await.map_err(|error| self.notices.warn(error)).ok()
     }
 
     /// The run's plugins as they are now, each with its directory.
@@ -275,10 +278,10 @@ impl CurrentRun {
         targets.map(|entry| entry.path()).flat_map(target_plugins).collect()
     }
 
-    /// The results of the run. Fails if the run has not ended.
-    pub(super) fn results(&self) -> Result<RunResults, Error> {
-        let results = RunResults::try_in_directory(self.directory.path());
-        results.filter(|results| results.summary.ended.is_some()).ok_or_else(|| {
+    /// The results of the run. Fails if the run has not ended, or its files are damaged.
+    pub(super) fn results(&self) -> Result<OwnRun, Error> {
+        let results = OwnRun::find(self.directory.path())?;
+        results.filter(|results| results.record.ended.is_some()).ok_or_else(|| {
             let location = RunAt::Here(self.directory.results());
             let resume = format_command(&["run", "--resume", &self.directory.name()], location);
             Error::environment("the run has stopped before its end")
@@ -287,13 +290,13 @@ impl CurrentRun {
     }
 }
 
-fn only_target(results: &RunResults) -> Result<&TargetJson, Error> {
-    results.summary.targets.first().ok_or_else(|| Error::input("the run has no target"))
+fn only_target(results: &OwnRun) -> Result<&TargetJson, Error> {
+    results.files.summary.targets.first().ok_or_else(|| Error::input("the run has no target"))
 }
 
 /// The name that Sonobuoy would give the archive of a finished run.
-pub(super) fn archive_name(results: &RunResults) -> Result<String, Error> {
-    let metadata = ExportMetadata::of_any(&results.summary, only_target(results)?);
+pub(super) fn archive_name(results: &OwnRun) -> Result<String, Error> {
+    let metadata = ExportMetadata::of_any(&results.files.summary, only_target(results)?);
     let started = jiff::Timestamp::from_second(metadata.started).unwrap_or_default();
     let uuid = multibeam_run_format::export::sonobuoy::uuid(&metadata);
     Ok(format!("{}_sonobuoy_{uuid}.tar.gz", started.strftime("%Y%m%d%H%M")))

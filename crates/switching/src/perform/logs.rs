@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use multibeam_reader::RunResults;
+use multibeam_reader::OwnRun;
 use multibeam_run_format::export::ExportMetadata;
 use multibeam_run_format::export::sonobuoy::{
     E2E_PLUGIN, E2E_POD, END_OF_RUN_MESSAGE, ginkgo_closing_lines,
@@ -77,8 +77,8 @@ pub(super) async fn show(
 
 /// The end of the log of Sonobuoy's aggregator, which scripts wait for. As in Sonobuoy, the results are available even
 /// if tests have failed or timed out, and the last line comes even if there are none.
-fn aggregator_last_lines(results: &Result<RunResults, Error>) -> Result<String, Error> {
-    let ended = results.as_ref().ok().and_then(|results| results.summary.ended);
+fn aggregator_last_lines(results: &Result<OwnRun, Error>) -> Result<String, Error> {
+    let ended = results.as_ref().ok().and_then(|results| results.files.summary.ended);
     let time = ended.and_then(|ended| Timestamp::from_second(ended.to_unix().0).ok());
     let time = time.unwrap_or_else(Timestamp::now);
     let line =
@@ -87,7 +87,8 @@ fn aggregator_last_lines(results: &Result<RunResults, Error>) -> Result<String, 
         Ok(results) => {
             let name = archive_name(results)?;
             // A suite that has not started has no log of its own to give the reason.
-            let unstarted = results.summary.targets.iter().filter(|target| target.suite.is_none());
+            let unstarted =
+                results.files.summary.targets.iter().filter(|target| target.suite.is_none());
             let reasons = unstarted.filter_map(|target| target.cause.as_deref());
             let errors: String = reasons.map(|reason| line("error", reason)).collect();
             errors + &line("info", &format!("Results available at {AGGREGATOR_RESULTS_DIR}/{name}"))
@@ -97,18 +98,19 @@ fn aggregator_last_lines(results: &Result<RunResults, Error>) -> Result<String, 
     Ok(outcome + &line("info", END_OF_RUN_MESSAGE))
 }
 
-fn has_suite(results: &RunResults) -> bool {
-    results.summary.targets.iter().any(|target| target.suite.is_some())
+fn has_suite(results: &OwnRun) -> bool {
+    results.files.summary.targets.iter().any(|target| target.suite.is_some())
 }
 
 /// Prints `e2e.log` as the conformance image would. With `only_counts`, the output of specs has been printed before.
 pub(super) fn print_suite_log(
-    results: &RunResults,
+    results: &OwnRun,
     only_counts: bool,
     out: &mut dyn Write,
 ) -> Result<(), Error> {
-    for target in results.summary.targets.iter().filter(|target| target.suite.is_some()) {
-        for line in BufReader::new(results.open_target_file(target, E2E_LOG)?.0).split(b'\n') {
+    for target in results.files.summary.targets.iter().filter(|target| target.suite.is_some()) {
+        for line in BufReader::new(results.files.open_target_file(target, E2E_LOG)?.0).split(b'\n')
+        {
             let line = String::from_utf8_lossy(&line.or_fail(ErrorKind::Environment)?).into_owned();
             let has_counts = ["Will run ", "Ran ", "SUCCESS!", "FAIL!"]
                 .iter()
@@ -119,7 +121,7 @@ pub(super) fn print_suite_log(
         }
         print_escaped(
             out,
-            &ginkgo_closing_lines(&ExportMetadata::of_any(&results.summary, target)),
+            &ginkgo_closing_lines(&ExportMetadata::of_any(&results.files.summary, target)),
         )?;
     }
     Ok(())

@@ -7,12 +7,12 @@ use std::process::Stdio;
 
 use multibeam_kubernetes::kubeconfig::resolve_context;
 use multibeam_model::outcome::Verdict;
-use multibeam_reader::{Outcome, RunResults, TestRole};
+use multibeam_reader::{Outcome, OwnRun, TestRole};
 use multibeam_run_format::export::ExportMetadata;
 use multibeam_run_format::export::sonobuoy::ginkgo_closing_lines;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, RunDirectory};
 use multibeam_runner::dry_runs_dir;
-use multibeam_runs::conclusion::read_conclusion;
+
 use multibeam_support::error::Error;
 use multibeam_support::files::{write_creating_dirs, write_error, write_file};
 use multibeam_support::notice::Notices;
@@ -91,7 +91,7 @@ pub(super) async fn start(
 
 /// Tells the user which specs a dry run has selected.
 fn list_specs(run: &RunDirectory, notices: &Notices) -> Result<(), Error> {
-    let targets = RunResults::in_directory(run.path().to_owned())?.read().targets;
+    let targets = OwnRun::in_directory(run.path())?.files.read().targets;
     let specs = targets.iter().flat_map(|target| &target.tests);
     let specs = specs.filter(|test| test.role == TestRole::Test && test.outcome == Outcome::Passed);
     specs.for_each(|spec| notices.info(sanitize_line(&spec.name)));
@@ -131,7 +131,7 @@ pub(super) async fn wait(
             Error::environment("timed out waiting, and the run continues").hint(in_progress_hint(run_link))
         })??,
     };
-    let conclusion = read_conclusion(&run_results)?;
+    let conclusion = &run_results.conclusion;
     if !conclusion.is_complete() {
         notices.warn("the run is incomplete");
     }
@@ -141,15 +141,15 @@ pub(super) async fn wait(
         }
         // As in Sonobuoy, the command does not fail for what the archive says, because scripts fetch that next.
         let is_cut_off = is_cut_off(&run_results);
-        let mut targets = run_results.with_plugins().summary.targets.into_iter();
+        let mut targets = run_results.record.targets.iter();
         return Ok(conclusion.is_complete()
             || !is_cut_off && targets.any(|target| target.verdict != Some(Verdict::Passed)));
     };
-    for target in run_results.summary.targets.iter().filter(|target| target.suite.is_some()) {
+    for target in run_results.files.summary.targets.iter().filter(|target| target.suite.is_some()) {
         let closing_lines =
-            ginkgo_closing_lines(&ExportMetadata::of_any(&run_results.summary, target));
+            ginkgo_closing_lines(&ExportMetadata::of_any(&run_results.files.summary, target));
         for (name, end) in [(E2E_LOG, closing_lines.as_bytes()), (JUNIT, b"")] {
-            let mut content = run_results.open_target_file(target, name)?.0.chain(end);
+            let mut content = run_results.files.open_target_file(target, name)?.0.chain(end);
             write_creating_dirs(&directory.join(name), |file| {
                 Ok(io::copy(&mut content, file).map(drop)?)
             })?;

@@ -1,7 +1,7 @@
 //! `sonobuoy status`: shows the current run in Sonobuoy's table or JSON format, which scripts parse.
 
 use multibeam_model::outcome::Verdict;
-use std::borrow::Cow;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Write};
@@ -9,12 +9,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use multibeam_ginkgo::report::GoTime;
-use multibeam_model::status::RunStatus;
-use multibeam_reader::RunResults;
+
+use multibeam_reader::OwnRun;
 use multibeam_run_format::export::sonobuoy::SonobuoyItem;
 use multibeam_run_format::plugins::{JOB_NODE_NAME, PluginState};
-use multibeam_run_format::status::status_from_run_json;
-use multibeam_run_format::summary::Summary;
+
+use multibeam_run_format::TargetJson;
+use multibeam_run_format::summary::TargetSummary;
 use multibeam_support::error::{Error, ErrorKind};
 use multibeam_text::sanitize_line;
 use serde::Serialize;
@@ -84,7 +85,7 @@ pub(super) async fn show(
         (Status::without_archive(plugins_in_progress(&run).await, RUNNING), None)
     } else {
         match run.results() {
-            Ok(run_results) => (final_status(run_link, &run_results)?, None),
+            Ok(run_results) => (ended_status(run_link, &run_results)?, None),
             Err(error) => (Status::without_archive(Vec::new(), FAILED), Some(error)),
         }
     };
@@ -130,10 +131,10 @@ impl ProgressLines {
     pub(super) fn print_end(
         &mut self,
         run_link: &CurrentRunLink,
-        results: &RunResults,
+        results: &OwnRun,
         out: &mut dyn Write,
     ) -> Result<bool, Error> {
-        self.print(&final_status(run_link, results)?, out)
+        self.print(&ended_status(run_link, results)?, out)
     }
 
     fn print(&mut self, status: &Status, out: &mut dyn Write) -> Result<bool, Error> {
@@ -144,19 +145,12 @@ impl ProgressLines {
 }
 
 async fn plugins_in_progress(run: &CurrentRun) -> Vec<Plugin> {
-    // Plugins run after the suite. By then the suite has no live status, so read its status from the result files.
-    let stored_status = || {
-        let summary = RunResults::try_in_directory(run.directory.path())?.summary;
-        summary
-            .targets
-            .iter()
-            .any(|target| target.suite.is_some())
-            .then(|| status_from_run_json(&summary))
-    };
-    let status = run.status().await.or_else(stored_status);
-    let mut rows = Vec::from_iter(
-        status.and_then(|status| e2e_plugin_row(&Summary::from_live_status(Cow::Owned(status)))),
-    );
+    // Plugins run after the suite, which then has only its files.
+    let suite = run.open().await.and_then(|opened| match &opened.own {
+        Some(own) => suite_summary(own),
+        None => opened.summary.targets.into_iter().next(),
+    });
+    let mut rows: Vec<Plugin> = suite.iter().map(e2e_plugin_row).collect();
     for (_, plugin) in run.plugins() {
         let status = if plugin.state == PluginState::Ended { COMPLETE } else { RUNNING };
         let pods = plugin.pods.iter();
@@ -172,27 +166,33 @@ async fn plugins_in_progress(run: &CurrentRun) -> Vec<Plugin> {
     rows
 }
 
+/// The run's only target, without the tests of its plugins. `None` if it has no suite.
+fn suite_summary(own: &OwnRun) -> Option<TargetSummary> {
+    let run = &own.files.summary;
+    let target = run.targets.first().filter(|target| target.specs.is_some())?;
+    let with_nodes =
+        TargetJson { failed_nodes: own.record.targets[0].failed_nodes.clone(), ..target.clone() };
+    Some(TargetSummary::from_run_json(run, &with_nodes, own.state))
+}
+
 /// The row of the plugin e2e. It has no progress until the specs are known, because "Remaining: 0" reads as the end.
-fn e2e_plugin_row(summary: &Summary<'_>) -> Option<Plugin> {
-    let target = summary.status.targets.first()?;
-    Some(Plugin {
+fn e2e_plugin_row(target: &TargetSummary) -> Plugin {
+    Plugin {
         plugin: "e2e".to_owned(),
         node: JOB_NODE_NAME.to_owned(),
         status: if target.verdict.is_some() { COMPLETE } else { RUNNING },
-        progress: target.prepared.then(|| Progress::new(summary)),
+        progress: target.is_prepared.then(|| Progress::new(target)),
         ..Plugin::default()
-    })
+    }
 }
 
 impl Progress {
-    /// The progress of the first target.
-    fn new(summary: &Summary<'_>) -> Self {
-        let counts = summary.targets[0].counts;
-        let failures = summary.failures(0).map(|failure| failure.spec.clone()).collect();
+    fn new(target: &TargetSummary) -> Self {
+        let counts = target.counts;
+        let failures = target.real_failures().map(|failure| failure.name.clone()).collect();
         let completed = counts.passed.saturating_add(counts.done_before);
         let (total, completed) = (counts.selected() as usize, completed as usize);
-        let msg =
-            if summary.status.targets[0].verdict.is_some() { "Test Suite completed" } else { "" };
+        let msg = if target.verdict.is_some() { "Test Suite completed" } else { "" };
         let timestamp = jiff::Timestamp::now().to_string();
         Self { name: "e2e", node: JOB_NODE_NAME, timestamp, msg, total, completed, failures }
     }
@@ -205,16 +205,15 @@ impl Progress {
 }
 
 /// Whether the run was cancelled or lost its cluster. Sonobuoy's commands fail only then.
-pub(super) fn is_cut_off(results: &RunResults) -> bool {
-    results.summary.cancelled_by.is_some() || results.summary.verdict == Some(Verdict::Environment)
+pub(super) fn is_cut_off(results: &OwnRun) -> bool {
+    results.record.cancelled_by.is_some() || results.record.verdict == Some(Verdict::Environment)
 }
 
 /// As in Sonobuoy, a plugin has failed if it did not deliver its results, and failed tests are such a result.
-fn final_status(run_link: &CurrentRunLink, run_results: &RunResults) -> Result<Status, Error> {
+fn ended_status(run_link: &CurrentRunLink, run_results: &OwnRun) -> Result<Status, Error> {
     let (path, name) = run_link.ensure_archive(run_results)?;
     let summaries = ArchiveSummaries::read(&path)?;
-    let summary =
-        Summary::from_run_json(&run_results.summary, run_results.state(), &RunStatus::default());
+    let suite = suite_summary(run_results);
     let mut plugins = Vec::new();
     for plugin in summaries.plugins()? {
         let results = summaries.results(&plugin)?;
@@ -226,7 +225,7 @@ fn final_status(run_link: &CurrentRunLink, run_results: &RunResults) -> Result<S
         if nodes.is_empty() {
             nodes.push((JOB_NODE_NAME, &results));
         }
-        let target = run_results.summary.targets.first().filter(|_| plugin == "e2e");
+        let target = if plugin == "e2e" { suite.as_ref() } else { None };
         plugins.extend(nodes.into_iter().map(|(node, item)| Plugin {
             plugin: plugin.clone(),
             node: node.to_owned(),
@@ -237,14 +236,13 @@ fn final_status(run_link: &CurrentRunLink, run_results: &RunResults) -> Result<S
             },
             result_status: item.status.clone(),
             result_counts: Some(item.counts()),
-            progress:
-                target.filter(|target| target.specs.is_some()).map(|_| Progress::new(&summary)),
+            progress: target.map(Progress::new),
         }));
     }
     let (sha256, size) =
         digest(&path).map_err(|error| Error::from_error_text(ErrorKind::Environment, &error))?;
     let tar_info =
-        TarInfo { name, created: run_results.summary.ended.unwrap_or_default(), sha256, size };
+        TarInfo { name, created: run_results.record.ended.unwrap_or_default(), sha256, size };
     plugins.sort_by(|a, b| (&a.plugin, &a.node).cmp(&(&b.plugin, &b.node)));
     Ok(Status {
         plugins,
@@ -300,16 +298,14 @@ fn table(status: &Status, show_all: bool) -> String {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_model::status::TargetStatus;
-
     use super::*;
 
     #[test]
     fn there_is_no_progress_until_the_specs_are_known() {
-        let progress = |prepared, selected| {
-            let targets = vec![TargetStatus { prepared, selected, ..TargetStatus::default() }];
-            let status = Cow::Owned(RunStatus { targets, ..RunStatus::default() });
-            let row = e2e_plugin_row(&Summary::from_live_status(status)).unwrap();
+        let progress = |is_prepared, not_run| {
+            let mut target = TargetSummary { is_prepared, ..TargetSummary::default() };
+            target.counts.not_run = not_run;
+            let row = e2e_plugin_row(&target);
             row.progress.as_ref().map(Progress::text)
         };
         assert_eq!(progress(false, 0), None);

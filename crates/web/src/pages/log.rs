@@ -156,7 +156,8 @@ impl LogTail {
     /// The running specs that a search finds. They are not asked for their output, because Ginkgo would add each answer
     /// to the spec's log.
     fn running_cards(&self, summary: &Summary<'_>, at: RunAt<'_>) -> Vec<Markup> {
-        let (status, filter) = (&*summary.status, &self.filter);
+        let Some(status) = summary.live.as_deref() else { return Vec::new() };
+        let filter = &self.filter;
         let sessions = status.sessions.values().filter(|session| {
             filter.is_search()
                 && summary.state.is_under_way()

@@ -6,7 +6,7 @@ use multibeam_html::{
 };
 use multibeam_live_view::failures::{Failures, results_from_status};
 use multibeam_live_view::layout::{self, running, target};
-use multibeam_live_view::narrator::{cluster_name, resumed_suffix};
+use multibeam_live_view::narrator::cluster_name;
 use multibeam_live_view::summary::ALL_IN_REPORT;
 use multibeam_live_view::summary::{not_run_cause_lines, warning_lines};
 use multibeam_live_view::{Style, elapsed_between, eta};
@@ -15,7 +15,7 @@ use multibeam_model::time::Timestamp;
 use multibeam_reader::{Run, Test};
 use multibeam_run_format::Conclusion;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT};
-use multibeam_run_format::summary::{RunState, Summary};
+use multibeam_run_format::summary::{RunState, Summary, resumed_suffix};
 use multibeam_text::{capitalize_first, count, escape_unprintable, fit_to_width, to_sentence};
 
 use super::document::NAME_WIDTH;
@@ -31,12 +31,12 @@ pub(crate) fn document(
     now: Timestamp,
     urls: &PageUrls,
 ) -> LiveDocument {
-    let (status, counts) = (&*summary.status, summary.counts());
-    let is_in_progress = summary.state.is_under_way() && status.verdict.is_none();
-    let page = RunPage { summary, status, is_in_progress, now, urls };
-    let targets = html! { div.targets { @for index in 0..status.targets.len() { (page.target_card(index)) } } };
+    let counts = summary.counts();
+    let is_in_progress = summary.is_testing();
+    let page = RunPage { summary, live: summary.live.as_deref(), is_in_progress, now, urls };
+    let targets = html! { div.targets { @for index in 0..summary.targets.len() { (page.target_card(index)) } } };
     LiveDocument {
-        heading: format!("{} {}", status.name, status.run).trim().to_owned(),
+        heading: format!("{} {}", summary.name, summary.run).trim().to_owned(),
         news: if is_in_progress {
             format!("{}/{}", counts.finished(), counts.selected())
         } else {
@@ -54,7 +54,7 @@ pub(crate) fn document(
 
 struct RunPage<'a> {
     summary: &'a Summary<'a>,
-    status: &'a RunStatus,
+    live: Option<&'a RunStatus>,
     /// Whether specs or plugins may still run.
     is_in_progress: bool,
     now: Timestamp,
@@ -63,9 +63,9 @@ struct RunPage<'a> {
 
 impl RunPage<'_> {
     fn introduction(&self) -> Markup {
-        let (status, run) = (self.status, &self.status.run);
+        let run = &self.summary.run;
         let notes = [
-            layout::problem_lines(status, self.now),
+            self.live.map(|status| layout::problem_lines(status, self.now)).unwrap_or_default(),
             not_run_cause_lines(self.summary),
             warning_lines(self.summary),
         ];
@@ -81,7 +81,7 @@ impl RunPage<'_> {
                 a href=(self.urls.log(run)) { "Log" }
                 @if self.is_in_progress {
                     a.danger href=(self.urls.cancel(run)) {
-                        @if status.cancelling { "Kill its specs…" } @else { "Cancel the run…" }
+                        @if self.summary.is_cancelled { "Kill its specs…" } @else { "Cancel the run…" }
                     }
                 }
             }
@@ -89,13 +89,16 @@ impl RunPage<'_> {
     }
 
     fn status_banner(&self) -> Markup {
-        let (summary, status) = (self.summary, self.status);
-        let format_time = |time| format!("{}{}", short_duration(time), resumed_suffix(status));
-        let elapsed = format_time(elapsed_between(status.started, self.now));
+        let summary = self.summary;
+        let format_time =
+            |time| format!("{}{}", short_duration(time), resumed_suffix(summary.is_resumed));
+        let elapsed = format_time(elapsed_between(summary.started, self.now));
         let time_text = match summary.state {
             RunState::Queued => format!(" for {elapsed}"),
             RunState::Running => {
-                let left = eta::time_left_text(status, 0..status.targets.len(), self.now);
+                let left = self
+                    .live
+                    .and_then(|live| eta::time_left_text(live, 0..live.targets.len(), self.now));
                 format!(
                     " for {elapsed}{}",
                     left.map(|left| format!(", {left} left")).unwrap_or_default()
@@ -115,8 +118,9 @@ impl RunPage<'_> {
     }
 
     fn target_card(&self, index: usize) -> Markup {
-        let (status, target) = (self.status, &self.status.targets[index]);
-        let counts = self.summary.targets[index].counts;
+        let summary = self.summary;
+        let target = &summary.targets[index];
+        let counts = target.counts;
         let parts = [
             (State::Passed, counts.passed),
             (State::Failed, counts.failed),
@@ -129,12 +133,12 @@ impl RunPage<'_> {
         let mut details = vec![target::state_label(self.summary, index).1];
         // If the run has only one target, the page's introduction already shows its remaining time.
         details.extend(
-            (!is_active || status.targets.len() > 1)
+            (!is_active || summary.targets.len() > 1)
                 .then(|| target::time_text(self.summary, index, self.now, true)),
         );
         details.extend(
             target
-                .prepared
+                .is_prepared
                 .then(|| format!("{} of {} specs", counts.finished(), counts.selected())),
         );
         details.extend(
@@ -146,14 +150,16 @@ impl RunPage<'_> {
             p { (details.join(" · ")) }
             (stacked_bar(&parts.map(|(state, number)| (state, number as usize))))
             ul {
-                @for cluster in target.clusters.iter().filter(|_| is_active) {
-                    @let line = target::cluster_line(status, index, *cluster, self.now).paint(Style::PLAIN);
-                    li { (escape_unprintable(&line.trim().replacen("  ", ": ", 1))) }
+                @if let (true, Some(live)) = (is_active, self.live) {
+                    @for cluster in &live.targets[index].clusters {
+                        @let line = target::cluster_line(live, index, *cluster, self.now).paint(Style::PLAIN);
+                        li { (escape_unprintable(&line.trim().replacen("  ", ": ", 1))) }
+                    }
                 }
             }
             p.actions {
-                @for name in [E2E_LOG, JUNIT].iter().filter(|_| target.prepared) {
-                    a href=(self.urls.file(&status.run, index, name)) { (name) }
+                @for name in [E2E_LOG, JUNIT].iter().filter(|_| target.is_prepared) {
+                    a href=(self.urls.file(&summary.run, index, name)) { (name) }
                 }
             }
         };
@@ -162,14 +168,14 @@ impl RunPage<'_> {
     }
 
     fn failure_cards(&self, results: &Run) -> Markup {
-        let status = self.status;
-        if status.targets.is_empty() {
-            let command = format!("multibeam results {}", escape_unprintable(&status.run));
+        let summary = self.summary;
+        if summary.targets.is_empty() {
+            let command = format!("multibeam results {}", escape_unprintable(&summary.run));
             return html! { p { "The results of this run have not been written yet. " code { (command) } " writes them." } };
         }
         let (fallback, log_url) =
             (results_from_status(self.summary, results), |target, spec: &str| {
-                self.urls.spec_log(&status.run, target, spec)
+                self.urls.spec_log(&summary.run, target, spec)
             });
         let results = fallback.as_ref().unwrap_or(results);
         let blocks = Failures::new(self.summary, results, None, Some(&log_url)).blocks();
@@ -180,20 +186,20 @@ impl RunPage<'_> {
     }
 
     fn running_specs_table(&self) -> Markup {
-        let specs = running::running_specs(self.status);
-        if specs.is_empty() || !self.is_in_progress {
+        let specs = self.live.map(running::running_specs).unwrap_or_default();
+        let Some(live) = self.live.filter(|_| self.is_in_progress && !specs.is_empty()) else {
             return html! { p.muted { "No spec is running." } };
-        }
+        };
         let rows = html! {
             @for (cluster, spec) in specs.iter().take(MAX_ROWS) {
                 tr {
                     th scope="row" {
                         (escape_unprintable(&fit_to_width(&spec.spec, NAME_WIDTH)))
-                        @let note = self.status.wait_reason(spec.process);
+                        @let note = live.wait_reason(spec.process);
                         @if !note.is_empty() { div.muted { "Waiting: " (escape_unprintable(note)) } }
                     }
                     td.number { (short_duration(elapsed_between(spec.since, self.now))) }
-                    td.whole { (escape_unprintable(&cluster_name(self.status, *cluster))) }
+                    td.whole { (escape_unprintable(&cluster_name(live, *cluster))) }
                 }
             }
         };
@@ -201,8 +207,7 @@ impl RunPage<'_> {
             total @ ..=MAX_ROWS => format!("{}, the oldest first", count(total, "spec")),
             total => format!("The oldest {MAX_ROWS} of {total} specs"),
         };
-        caption
-            .extend(running::serial_wait_note(self.status).map(|waiting| format!("; {waiting}")));
+        caption.extend(running::serial_wait_note(live).map(|waiting| format!("; {waiting}")));
         let columns = [Column::Text("Spec"), Column::Number("Age"), Column::Text("Cluster")];
         table(&caption, &columns, &rows)
     }

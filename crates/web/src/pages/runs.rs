@@ -2,9 +2,9 @@
 
 use multibeam_html::{Column, Markup, badge, html, short_duration, table};
 use multibeam_live_view::elapsed_between;
-use multibeam_live_view::narrator::resumed_suffix;
+
 use multibeam_model::time::Timestamp;
-use multibeam_run_format::summary::Summary;
+use multibeam_run_format::summary::{RunState, Summary, resumed_suffix};
 use multibeam_text::{count, escape_unprintable};
 
 use super::{LiveDocument, PageUrls, states};
@@ -19,13 +19,16 @@ pub(crate) fn document(runs: &[Summary<'_>], now: Timestamp, urls: &PageUrls) ->
         let has_counts = runs.iter().any(|run| !run.targets.is_empty());
         let rows = html! {
             @for run in runs {
-                @let id = &run.status.run;
+                @let id = &run.run;
                 tr id={ "run-" (id) } {
                     th.short scope="row" { a href=(urls.run(id)) { (escape_unprintable(id)) } }
                     td { (badge(states::of_outcome(run.verdict, run.state), &run.outcome_text())) (run.verdict_caveat()) }
                     @if !run.targets.is_empty() { (count_cells(run, now)) }
                     @else if has_counts { td {} td {} td {} }
-                    td { (escape_unprintable(&run.status.name)) }
+                    td {
+                        (escape_unprintable(&run.name))
+                        @if run.state == RunState::Unknown { @for warning in &run.warnings { div.muted { (escape_unprintable(warning)) } } }
+                    }
                 }
             }
         };
@@ -55,16 +58,16 @@ pub(crate) fn document(runs: &[Summary<'_>], now: Timestamp, urls: &PageUrls) ->
 
 /// The cells with the failures, the progress, and the duration of a run.
 fn count_cells(run: &Summary<'_>, now: Timestamp) -> Markup {
-    let (status, counts) = (&run.status, run.counts());
-    let failures = (0..run.targets.len()).flat_map(|target| run.failures(target)).count();
+    let counts = run.counts();
+    let failures = run.failure_count();
     let took = if run.state.is_under_way() {
-        Some(elapsed_between(status.started, now))
+        Some(elapsed_between(run.started, now))
     } else {
         run.elapsed()
     };
     html! {
         td.number.failed[failures > 0] { (failures) }
         td.number { (counts.finished()) " of " (counts.selected()) }
-        td.number { @if let Some(took) = took { (short_duration(took)) (resumed_suffix(status)) } }
+        td.number { @if let Some(took) = took { (short_duration(took)) (resumed_suffix(run.is_resumed)) } }
     }
 }

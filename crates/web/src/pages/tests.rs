@@ -43,7 +43,7 @@ fn a_run_whose_process_died_can_be_resumed_but_not_cancelled() {
 
 #[test]
 fn without_results_failures_are_unknown() {
-    let died = Summary::without_results(RunState::Died, Default::default());
+    let died = Summary { state: RunState::Died, ..Summary::default() };
     let parts = run::document(&died, &Default::default(), at(0.0), &PageUrls::default()).parts();
     assert!(parts["failures"].contains("multibeam results"), "{}", parts["failures"]);
 }

@@ -164,17 +164,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     (
         "multibeam-live-view",
-        &[
-            "compare",
-            "ginkgo",
-            "html",
-            "model",
-            "reader",
-            "run-format",
-            "runs",
-            "shards",
-            "support",
-        ],
+        &["compare", "ginkgo", "html", "html-report", "model", "reader", "run-format", "shards"],
     ),
     (
         "multibeam-web",

@@ -14,7 +14,7 @@ use multibeam_reader::output::{AttemptText, Event, Log};
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_reader::{Outcome, TargetRun, Test, TestRole};
 use multibeam_text::release::upstream_release;
-use multibeam_text::shell::flag_with_value;
+
 use multibeam_text::{count, escape_unprintable, format_byte_size, join_with_and};
 
 use super::evidence;
@@ -134,9 +134,9 @@ impl<'a> Details<'a> {
 
     /// Where the whole text of a target's failures is.
     fn whole_text(&self, index: usize) -> String {
-        match self.run.summary.targets[index].dir.as_str() {
-            "" => "`multibeam logs` prints more".to_owned(),
-            directory => format!("all of it is in {directory}/e2e.log"),
+        match self.run.recorded_targets().get(index) {
+            Some(target) => format!("all of it is in {}/e2e.log", target.dir),
+            None => "`multibeam logs` prints more".to_owned(),
         }
     }
 
@@ -180,7 +180,7 @@ impl<'a> Details<'a> {
     fn attempt(&self, index: usize, test: &Test, attempt: &Attempt, max_bytes: usize) -> Markup {
         let (target, json, rest) = (
             &self.run.results.targets[index],
-            &self.run.summary.targets[index],
+            self.run.recorded_targets().get(index),
             self.whole_text(index),
         );
         let text = |text: &str| html! { (escape_unprintable(text)) };
@@ -201,7 +201,7 @@ impl<'a> Details<'a> {
                     attempt
                         .cluster
                         .as_deref()
-                        .filter(|_| json.clusters.len() > 1)
+                        .filter(|_| json.is_some_and(|json| json.clusters.len() > 1))
                         .unwrap_or_default(),
                 ),
             ),
@@ -228,7 +228,7 @@ impl<'a> Details<'a> {
             @if !omitted.is_empty() { p.cut { (count(omitted.len(), "later failure")) " left out; " (escape_unprintable(&rest)) } }
             (overview)
             @if let Some(found) = target.evidence.for_attempt(&test.name, attempt) {
-                (evidence::render_evidence(found, target.evidence.observations(&test.name, attempt), target.evidence.abnormalities(&test.name, attempt), &json.dir, max_bytes))
+                (evidence::render_evidence(found, target.evidence.observations(&test.name, attempt), target.evidence.abnormalities(&test.name, attempt), json.map_or("", |json| &json.dir), max_bytes))
             }
             @if let Some(text) = &attempt.text {
                 (render_entries(text, max_bytes, &rest))
@@ -246,14 +246,12 @@ impl<'a> Details<'a> {
         // Suite nodes and plugin tests cannot be run individually, and a shell argument cannot contain NUL.
         let is_spec =
             test.role == TestRole::Test && !is_plugin_test(&test.name) && !test.name.contains('\0');
-        let Some(commands) =
-            self.run.commands.as_ref().filter(|commands| is_spec && !commands.again.is_empty())
-        else {
+        let Some(commands) = self.run.commands.as_ref().filter(|_| is_spec) else {
             return html! {};
         };
         html! {
-            @if test.has_failed() { (command_block("Rerun this spec", &flag_with_value(&commands.again, &test.name))) }
-            (command_block("Show the full log", &flag_with_value(&commands.log, &test.name)))
+            @if test.has_failed() { (command_block("Rerun this spec", &commands.rerun_spec(&test.name))) }
+            (command_block("Show the full log", &commands.log_of(&test.name)))
         }
     }
 }

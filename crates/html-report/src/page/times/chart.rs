@@ -88,7 +88,7 @@ fn collect_disruptions(run: &ReportInput) -> Vec<ClusterDisruption<'_>> {
     let disruption =
         |cluster, from: Timestamp, to: Option<Timestamp>, has_duration: bool, description| {
             let resumed =
-                || run.summary.resumed.iter().map(timestamp_from_go).find(|at| *at > from);
+                || run.record()?.resumed.iter().map(timestamp_from_go).find(|at| *at > from);
             let end = has_duration.then(|| to.or_else(resumed).map_or(i64::MAX, |to| to.0));
             ClusterDisruption {
                 cluster,

@@ -26,7 +26,8 @@ pub(super) type PlannedTimes = BTreeMap<u32, Vec<(i64, i64)>>;
 /// The planned schedule for a session's target and cluster.
 pub(super) fn for_session(run: &ReportInput, entry: &TargetSession<'_>) -> PlannedTimes {
     let mut plan = PlannedTimes::new();
-    let Some(started) = entry.target.started else { return plan };
+    let record = run.recorded_targets().iter().find(|record| record.name == entry.target.name);
+    let Some(started) = record.and_then(|record| record.started) else { return plan };
     let to_nanos =
         |ms: u32| timestamp_from_go(&started).0.saturating_add(i64::from(ms) * MILLISECOND);
     for group in planned_groups(run, &entry.target.name)
@@ -44,7 +45,7 @@ fn planned_groups<'a>(
     run: &'a ReportInput,
     target: &'a str,
 ) -> impl Iterator<Item = &'a PlannedSpan> {
-    let summary = run.summary.targets.iter().find(|summary| summary.name == target);
+    let summary = run.recorded_targets().iter().find(|summary| summary.name == target);
     let is_guess = summary.and_then(|summary| summary.planned).is_some_and(|plan| plan.is_guess());
     run.timeline.planned.iter().filter(move |group| !is_guess && group.target == target)
 }

@@ -132,14 +132,13 @@ impl PluginStage {
     }
 
     /// Runs each plugin that has no complete results yet, until all finish or `stopped` resolves. Runs no plugin if the
-    /// suite was stopped or cancelled. Returns the run's status and summary, updated with the plugins' results.
+    /// suite was stopped or cancelled. Returns the run's status and summary, with the plugins' verdicts.
     pub(crate) async fn run(
         &self,
         (status, mut summary): (RunStatus, RunJson),
         stopped: impl Future<Output = ()>,
         notices: &Notices,
     ) -> Result<(RunStatus, RunJson), Error> {
-        let path = self.dir_lock.path().to_owned();
         let was_stopped =
             self.plan.has_suite && summary.targets.iter().any(|target| target.verdict.is_none());
         if !was_stopped && summary.cancelled_by.is_none() {
@@ -152,7 +151,7 @@ impl PluginStage {
         }
         let status =
             RunStatus { verdict: summary.verdict.filter(|_| !summary.resumable), ..status };
-        Ok((status, RunResults { directory: path, summary }.with_plugins().summary))
+        Ok((status, summary))
     }
 
     /// Queues the plugins with incomplete results for another attempt. Plugins with running pods are left unchanged.

@@ -1,5 +1,6 @@
 //! Searches directories and archives for the runs of sharded CI jobs, so that their results can be merged.
 
+use multibeam_run_format::layout::MERGED_JSON;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -16,7 +17,7 @@ use multibeam_run_format::expected::MatrixScope;
 use multibeam_run_format::layout::{RUN_JSON, RunDirectory};
 use multibeam_shards::command::{LocatedCommandRecord, assess_commands};
 use multibeam_shards::merge::Job;
-use multibeam_shards::{MERGED_JSON, MergeRecord, SHARD_JSON, ShardRecord};
+use multibeam_shards::{MergeRecord, SHARD_JSON, ShardRecord};
 use multibeam_support::files::read_limited;
 use multibeam_support::notice::Notices;
 use multibeam_text::format_error_chain;

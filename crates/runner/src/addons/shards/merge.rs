@@ -1,5 +1,6 @@
 //! Merges the results of several CI jobs into one run.
 
+use multibeam_run_format::layout::MERGED_JSON;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
@@ -7,11 +8,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_durations::{History, Labels, file};
-use multibeam_reader::{RunResults, own};
+use multibeam_reader::{OwnRun, RunResults, own};
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::expected::{ExpectedResults, MatrixScope};
 use multibeam_run_format::layout::{HTML_REPORT, RunDirectory, TIMELINE};
-use multibeam_run_format::status::status_from_run_json;
+
 use multibeam_run_format::triage::Triage;
 use multibeam_run_format::{Remark, RunJson};
 use multibeam_runs::history::import_spec_durations;
@@ -24,7 +25,7 @@ use multibeam_runs::triage::classify::{
 use multibeam_runs::triage::triage_file;
 use multibeam_runs::{certification, expected_results, page, past, run_directory};
 use multibeam_shards::merge::{MergedSummary, drop_earlier_pipelines, group_into_targets};
-use multibeam_shards::{FORMAT, MERGED_JSON, MergeRecord};
+use multibeam_shards::{FORMAT, MergeRecord};
 use multibeam_support::error::Error;
 use multibeam_support::files::{write_creating_dirs, write_error, write_file, write_json};
 use multibeam_support::notice::Notices;
@@ -158,9 +159,9 @@ impl Merge {
         if let Some(path) = durations {
             add_durations(path, measured_durations)?;
         }
-        let summary =
-            RunResults { directory: directory.path().to_owned(), summary }.with_plugins().summary;
-        let mut status = status_from_run_json(&summary);
+        let merged = OwnRun::in_directory(directory.path())?;
+        let mut status = merged.summary().to_status_json();
+        let summary = merged.files.summary;
         status.warnings = warnings;
         Ok(Outcome { status, summary, directory, page: html_report })
     }

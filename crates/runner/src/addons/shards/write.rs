@@ -1,6 +1,8 @@
 //! The output step of `multibeam merge`: writes one set of reports for each target from the results of several CI jobs,
 //! and copies the jobs' other files into the merged run.
 
+use multibeam_reader::own::read_triage;
+use multibeam_run_format::layout::MERGED_JSON;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -18,9 +20,8 @@ use multibeam_run_format::problem::{Problem, ProblemKind};
 use multibeam_run_format::triage::{TRIAGE_JSON, Triage};
 use multibeam_runs::report_file::{ReportFile, write_reports};
 use multibeam_runs::snapshots::SNAPSHOTS_DIR;
-use multibeam_runs::triage;
+use multibeam_shards::SHARD_JSON;
 use multibeam_shards::merge::{Job, JoinedReport, MergedEntry, MergedTarget, Report, join_reports};
-use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 use multibeam_support::error::Error;
 use multibeam_support::files::{write_atomically, write_error};
 
@@ -123,7 +124,7 @@ pub(super) fn merge_part_triage(
         test_main_unchecked,
         skips_unchecked,
         ..
-    } = triage::read_triage(&job_dirs[part.job])?;
+    } = read_triage(&job_dirs[part.job])?;
     let is_this_target =
         |name: &str| part.target_summary().is_some_and(|job_target| job_target.name == name);
     // A failed spec can hide a failure of the suite's `TestMain`, because both make the process exit with an error. A

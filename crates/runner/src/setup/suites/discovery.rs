@@ -4,13 +4,13 @@
 use std::time::{Duration, Instant};
 
 use futures::stream::{self, StreamExt as _};
+use multibeam_files::shown_path;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::{RunSpec, SuiteSpec};
 use multibeam_runfile::{Code, SourcePosition};
 use multibeam_support::cache;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::notice::Notices;
-use multibeam_support::shown_path::shown_path;
 use multibeam_text::{count, sanitize_line};
 use multibeam_worker::agent::{UnusableSuite, discover_suite, has_no_specs};
 use multibeam_worker::discover::Discovery;
