@@ -34,7 +34,7 @@ mod timeline;
 pub use block::{code_block, command_block, log_block};
 pub use card::{card, collapsible, definition_list};
 pub use figures::{Figure, bar, key_figures, sparkline, stacked_bar};
-pub use filter::filter_input;
+pub use filter::{filter_input, matches_search, search_box};
 pub use maud::{Markup, PreEscaped, Render, html};
 pub use page::{Page, with_menu};
 pub use state::{State, badge, verdict_banner};

@@ -148,7 +148,7 @@ async fn cancel(
 ) -> HandlerResult {
     let access = website.source.find_run(&url.run).await?;
     if !matches!(access, RunAccess::Idle(_)) {
-        website.stay_open_for_redirect().await;
+        website.expect_browser();
         stop::cancel_run(access, &user, uri.query() == Some("force"), &website.source.notices)
             .await?;
     }

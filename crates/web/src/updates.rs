@@ -46,7 +46,14 @@ pub(super) async fn respond(
     live_page: LivePage,
 ) -> HandlerResult {
     if headers.get(http::header::ACCEPT).is_none_or(|kind| kind != "text/event-stream") {
-        return Ok(html_response(document(&website, &live_page).await?.render_page(&website.urls)));
+        let document = document(&website, &live_page).await?;
+        if document.is_settled {
+            website.browser_has_arrived();
+        }
+        return Ok(html_response(document.render_page(&website.urls)));
+    }
+    if matches!(live_page, LivePage::Run(_)) {
+        website.browser_has_arrived();
     }
     let restart_command = format_command(&["web"], website.source.run_location());
     let stop_message = format!(

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use multibeam_rt::tasks::{Drain, TaskGroup};
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
-use tokio::sync::{Mutex, Semaphore, oneshot};
+use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::Instant;
 
 use super::source::WebDataSource;
 use crate::pages::PageUrls;
 
-/// How long a browser may take to follow a redirection.
-const REDIRECT_GRACE_PERIOD: Duration = Duration::from_secs(2);
+/// How long a browser may take to ask for the outcome of its cancel. Only clients without scripts use this up.
+const OUTCOME_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The shared state of one server.
 pub(super) struct Website {
@@ -27,8 +27,8 @@ pub(super) struct Website {
     /// shutdown, and so that a panic while rendering does not end a test run in this process.
     render_tasks: TaskGroup,
     render_lock: Arc<Semaphore>,
-    /// Shutdown is delayed until this time, so that a browser can follow a redirect.
-    open_until: Mutex<Instant>,
+    /// After a cancel, until when shutdown waits for a browser that has yet to learn how the run ends.
+    browser_deadline: watch::Sender<Option<Instant>>,
 }
 
 impl Website {
@@ -45,7 +45,7 @@ impl Website {
             shutdown,
             render_tasks: TaskGroup::new(),
             render_lock: Arc::new(Semaphore::new(1)),
-            open_until: Mutex::new(Instant::now()),
+            browser_deadline: watch::Sender::new(None),
         })
     }
 
@@ -76,15 +76,21 @@ impl Website {
         let _ = self.render_lock.acquire().await;
     }
 
-    /// Keeps the server open long enough for a browser to follow a redirect, even if the run ends now.
-    pub(super) async fn stay_open_for_redirect(&self) {
-        *self.open_until.lock().await = Instant::now() + REDIRECT_GRACE_PERIOD;
+    /// Keeps the server open for a browser that follows a redirect, even if the run ends now.
+    pub(super) fn expect_browser(&self) {
+        self.browser_deadline.send_replace(Some(Instant::now() + OUTCOME_TIMEOUT));
     }
 
-    /// Waits until shutdown is requested and any grace period for a redirect has passed.
+    /// Ends that wait, because a browser has the run's last page, or a stream that will bring it.
+    pub(super) fn browser_has_arrived(&self) {
+        self.browser_deadline.send_replace(None);
+    }
+
+    /// Waits until shutdown is requested, and no browser is expected.
     pub(super) async fn wait_for_shutdown(&self) {
         self.shutdown.clone().requested().await;
-        let until = *self.open_until.lock().await;
-        tokio::time::sleep_until(until).await;
+        let mut expected = self.browser_deadline.subscribe();
+        let Some(deadline) = *expected.borrow() else { return };
+        let _ = tokio::time::timeout_at(deadline, expected.wait_for(Option::is_none)).await;
     }
 }

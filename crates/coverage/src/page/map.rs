@@ -12,7 +12,7 @@ const STATES: [(State, &str); 5] = [
     // A helper is an API client that acts on behalf of a test, such as a controller.
     (State::Running, "only helpers of a test"),
     (State::Failed, "untested"),
-    (State::Skipped, "untested, not required"),
+    (State::Skipped, "needs no test"),
 ];
 
 /// The first entry of [`STATES`] that applies to an operation.

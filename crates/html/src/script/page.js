@@ -9,12 +9,18 @@
     setTimeout(() => { button.value = 'Copy'; }, 3000);
   };
 
+  const spaced = (text) => ` ${text.trim().replace(/\s+/g, ' ').toLowerCase()}`;
   const groupOf = (row) => row.parentElement.closest('[data-group]');
   const textOf = (row) => {
     const group = groupOf(row);
     const texts = [...row.cells ?? [row], group?.querySelector('h3')].map((part) => part?.textContent);
-    return [...texts, group?.dataset.group].join('\n').toLowerCase();
+    return spaced([...texts, group?.dataset.group].join(' '));
   };
+  // The rule of `matches_search` in filter.rs.
+  const matches = (query, words, text) => text.includes(query) ||
+    words.every((word) => (/^-[^-]/.test(word) ? !text.includes(word.slice(1)) : text.includes(word)));
+  // The addresses at which the user has searched. Back returns to such a search, even if it hides the link's target.
+  const searchedAt = new Set();
   const filters = Array.from(document.querySelectorAll('.filter'), (filter) => {
     const [input, output] = filter.querySelectorAll('input,output');
     const rows = Array.from(document.querySelectorAll(filter.dataset.rows));
@@ -22,9 +28,9 @@
     let texts;
     const apply = () => {
       texts ??= rows.map(textOf);
-      const words = input.value.toLowerCase().split(/\s+/).filter((word) => word && word !== '-');
-      const fits = (text) => words.every((word) => (word[0] === '-' ? !text.includes(word.slice(1)) : text.includes(word)));
-      rows.forEach((row, at) => { row.hidden = !fits(texts[at]); });
+      const query = spaced(input.value);
+      const words = query.split(' ').filter((word) => word && word !== '-');
+      rows.forEach((row, at) => { row.hidden = !matches(query, words, texts[at]); });
       const shown = rows.filter((row) => !row.hidden);
       const shownGroups = new Set(shown.map(groupOf));
       for (const group of new Set(rows.map(groupOf))) if (group) group.hidden = !shownGroups.has(group);
@@ -37,9 +43,16 @@
       // Some browsers refuse this for files.
       try { history.replaceState(history.state, '', address); } catch { /* the filter works without it */ }
     };
-    input.addEventListener('input', apply);
-    input.value = new URL(location.href).searchParams.get(input.id) ?? '';
-    if (input.value) apply();
+    input.addEventListener('input', () => { apply(); searchedAt.add(location.href); });
+    const restore = () => {
+      const query = new URL(location.href).searchParams.get(input.id) ?? '';
+      if (query === input.value) return;
+      input.value = query;
+      apply();
+    };
+    window.addEventListener('popstate', restore);
+    input.value = '';
+    restore();
     filter.hidden = rows.length < 2 && !input.value;
     return { input, apply };
   });
@@ -51,13 +64,14 @@
     for (const { input, apply } of filters) if (target.closest('[hidden]')) { input.value = ''; apply(); }
     for (let closed; (closed = target.closest('details:not([open])'));) closed.open = true;
     target.scrollIntoView();
+    target.focus({ preventScroll: true });
   };
-  window.addEventListener('hashchange', () => reveal(location.hash));
+  window.addEventListener('hashchange', () => { if (!searchedAt.has(location.href)) reveal(location.hash); });
   document.addEventListener('click', ({ target }) => {
     if (target.matches('.copy')) copy(target);
-    // A link to the current address causes no `hashchange`.
     const link = target.closest('a')?.getAttribute('href');
-    if (link === location.hash) reveal(link);
+    // This waits for the browser, so that the entry that Back returns to keeps its search.
+    if (link?.startsWith('#')) setTimeout(() => reveal(link));
   });
   reveal(location.hash);
 }

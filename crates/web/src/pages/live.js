@@ -14,6 +14,8 @@ const patchChildren = (old, fresh) => {
   for (const child of Array.from(old.children)) if (child.id && !wanted.has(child.id)) child.remove();
   const children = Array.from(fresh.childNodes);
   children.forEach((child, at) => {
+    const moved = child.id && Array.from(old.children).find(({ id }) => id === child.id);
+    if (moved && moved !== old.childNodes[at]) old.insertBefore(moved, old.childNodes[at] ?? null);
     const here = old.childNodes[at];
     if (here && isSame(here, child)) patch(here, child);
     else old.insertBefore(child, here ?? null);
@@ -23,6 +25,8 @@ const patchChildren = (old, fresh) => {
 const patch = (old, fresh) => {
   if (old.isEqualNode(fresh)) return;
   if (old.nodeType !== Node.ELEMENT_NODE) { old.data = fresh.data; return; }
+  // What the user has expanded stays so.
+  if (old.open) fresh.setAttribute('open', '');
   for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of fresh.attributes) old.setAttribute(name, value);
   patchChildren(old, fresh);

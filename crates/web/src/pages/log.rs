@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use multibeam_html::{Markup, State, card, command_block, html};
+use multibeam_html::{Markup, State, card, command_block, html, matches_search, search_box};
 use multibeam_live_view::narrator::cluster_name;
 use multibeam_model::spec_id::{NameSource, SpecList};
 use multibeam_run_format::summary::Summary;
@@ -37,14 +37,11 @@ impl LogPageFilter {
         self.spec.is_some() || self.words.is_some()
     }
 
-    /// Whether a card has the words, by the rules of [`multibeam_html::filter_input`].
+    /// Whether a card has the words.
     fn matches(&self, header: &str, output: &str) -> bool {
-        let Some(words) = &self.words else { return true };
-        let text = format!("{header}\n{output}").to_lowercase();
-        words.to_lowercase().split_whitespace().all(|word| match word.strip_prefix('-') {
-            Some(excluded) => excluded.is_empty() || !text.contains(excluded),
-            None => text.contains(word),
-        })
+        self.words
+            .as_ref()
+            .is_none_or(|words| matches_search(words, &format!("{header}\n{output}")))
     }
 }
 
@@ -133,11 +130,7 @@ impl LogTail {
     fn search_form(&self, urls: &PageUrls) -> Markup {
         html! {
             form.actions role="search" action=(urls.log(&self.run)) {
-                label {
-                    "Specs with"
-                    input name="find" type="search" size="40" value=[self.filter.words.as_ref().or(self.filter.spec.as_ref())]
-                        title="All words must match. Prefix a word with - to exclude it.";
-                }
+                (search_box("find", "Specs with", self.filter.words.as_deref().or(self.filter.spec.as_deref())))
                 label {
                     "Target"
                     select name="target" {
