@@ -12,6 +12,7 @@ pub mod input;
 pub mod moments;
 pub mod omissions;
 pub mod page;
+pub mod plain_command;
 pub mod source;
 mod stored;
 pub mod timeline;

@@ -151,7 +151,7 @@ fn headline(run: &ReportInput, summary: &Summary<'_>, plugins: &[Vec<PluginJson>
     html! {
         p.headline {
             (badge(verdict_badge_state(summary.verdict), &summary.outcome_text()))
-            @match summary.verdict_caveat() { "" => " ", caveat => { (caveat) " · " } }
+            @match summary.verdict_caveat().as_str() { "" => " ", caveat => { (caveat) " · " } }
             (escape_unprintable(&text))
         }
         @if counts_look_passed && summary.verdict.is_some_and(|verdict| verdict != Verdict::Passed) {

@@ -1,5 +1,7 @@
 //! The failures of a run as a document: for its summary in a terminal, in Markdown, and in the web UI.
 
+use multibeam_html_report::plain_command::plain_command;
+use multibeam_reader::test::anchor;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::show::document::cause_facts;
@@ -7,7 +9,7 @@ use multibeam_ginkgo::report::FailedProcess;
 use multibeam_html::document::{Block, Card, Item, Phrase};
 use multibeam_html::{State, html};
 use multibeam_reader::attempt::Attempt;
-use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
+use multibeam_reader::groups::{Failure, FailureCounter, FailureGroup, GroupKey};
 use multibeam_reader::message::Likeness;
 use multibeam_reader::{FailureKind, Outcome, Run, TargetRun, Test, TestRole};
 
@@ -16,7 +18,7 @@ use multibeam_html_report::page::formatting::{describe_failed_step, state_of};
 use multibeam_run_format::summary::{
     FailureEnding, FailureSubject, ListedFailure, RunState, SpecResultCounts, Summary,
 };
-use multibeam_text::message::headline;
+use multibeam_text::message::{headline, without_middle};
 use multibeam_text::{Role, count, join_with_and};
 
 use crate::commands::{for_all, for_one, rerunnable};
@@ -24,8 +26,14 @@ use crate::commands::{for_all, for_one, rerunnable};
 /// Up to this many failed specs each get the command that reruns only them.
 const MAX_RERUN_COMMANDS: usize = 5;
 
-/// Gives the address of a spec's log, from the index of its target and its name.
-pub type LogUrl<'a> = &'a dyn Fn(usize, &str) -> String;
+/// A group has a plain command for as many specs as a ticket lists.
+const MAX_PLAIN_COMMANDS: usize = 100;
+
+/// Gives the address of the log of a spec or suite node, from the index of its target.
+pub type LogUrl<'a> = &'a dyn Fn(usize, &Test) -> String;
+
+/// How many bytes of a suite node's output its card has.
+const MAX_NODE_OUTPUT_BYTES: usize = 8 << 10;
 
 /// Describes the failures of a run.
 pub struct Failures<'a> {
@@ -35,6 +43,7 @@ pub struct Failures<'a> {
     log_url: Option<LogUrl<'a>>,
     /// For each target, whether it has more than one cluster.
     several_clusters: Vec<bool>,
+    has_plain_commands: bool,
 }
 
 /// The failures that the status of a run lists, if the `results` that were read are not those of a target. That is so
@@ -117,11 +126,32 @@ impl<'a> Failures<'a> {
         {
             *flag |= target.clusters.len() > 1;
         }
-        Self { summary, results, commands, log_url, several_clusters }
+        Self { summary, results, commands, log_url, several_clusters, has_plain_commands: false }
+    }
+
+    /// Adds to each failure the command that repeats it without Multibeam.
+    #[must_use]
+    pub(crate) fn with_plain_commands(self) -> Self {
+        Self { has_plain_commands: true, ..self }
+    }
+
+    fn plain_commands(&self, tests: &[&[Failure<'_>]]) -> Option<Block> {
+        let record = self.summary.record.as_ref()?;
+        let command = |failures: &&[Failure<'_>]| {
+            let Failure { target, test, .. } = failures[0];
+            plain_command(record, record.targets.get(target)?, &self.results.targets[target], test)
+        };
+        let lines: Vec<String> =
+            tests.iter().filter_map(command).take(MAX_PLAIN_COMMANDS).collect();
+        if lines.is_empty() {
+            None
+        } else {
+            Some(Block::Command("without Multibeam", lines.join("\n")))
+        }
     }
 
     fn link(&self, target: usize, test: &Test) -> Option<String> {
-        self.log_url.filter(|_| test.role == TestRole::Test).map(|url| url(target, &test.name))
+        self.log_url.map(|url| url(target, test))
     }
 
     /// The groups that are shown. Specs that a cancel has interrupted are only counted.
@@ -137,7 +167,7 @@ impl<'a> Failures<'a> {
         let failed = Vec::from_iter(BTreeSet::from_iter(
             rerunnable(self.results).map(|test| test.name.as_str()),
         ));
-        let cards = groups.iter().zip(1..).map(|(group, number)| self.card(group, number, &failed));
+        let cards = groups.iter().map(|group| self.card(group, &failed));
         let mut blocks = vec![Block::Section(
             "failures",
             self.title(&groups),
@@ -187,7 +217,7 @@ impl<'a> Failures<'a> {
         let describe = |word: &str| {
             let (processes, tests): (Vec<&Failure<'_>>, Vec<_>) = failures()
                 .filter(|failure| ending(failure) == word)
-                .partition(|failure| is_process(failure.test));
+                .partition(|failure| failure.test.is_suite_process());
             let (specs, nodes): (Vec<_>, Vec<_>) =
                 tests.into_iter().partition(|failure| failure.test.role == TestRole::Test);
             let distinct = |failures: &[&Failure<'_>]| {
@@ -204,9 +234,11 @@ impl<'a> Failures<'a> {
                     .filter(|(number, _)| *number > 0)
                     .map(|(number, noun)| count(number, noun)),
             );
-            // The table of targets counts a spec once in each.
-            let total = (specs.len() > distinct(&specs))
-                .then(|| format!(" ({} in all targets together)", specs.len()));
+            // The table of targets counts a failure once in each.
+            let total = FailureCounter::default()
+                .count_new(failures().filter(|failure| ending(failure) == word).copied());
+            let total = (total > distinct(&specs) + distinct(&nodes) + processes.len())
+                .then(|| format!(" ({total} in all targets together)"));
             (!numbers.is_empty())
                 .then(|| format!("{} {word}{}", numbers.join(", "), total.unwrap_or_default()))
         };
@@ -215,7 +247,7 @@ impl<'a> Failures<'a> {
     }
 
     /// `failed` has the names of all specs that can be run again.
-    fn card(&self, group: &FailureGroup<'_>, number: usize, failed: &[&str]) -> Card {
+    fn card(&self, group: &FailureGroup<'_>, failed: &[&str]) -> Card {
         let (tests, first) = (Vec::from_iter(group.by_test()), &group.failures[0]);
         let (specs, outcome) = (count(tests.len(), "spec"), &first.attempt.outcome);
         let mut blocks = Vec::from_iter(group.cause.as_ref().map(cause_facts));
@@ -256,7 +288,12 @@ impl<'a> Failures<'a> {
                     .then(|| for_one(commands, &first.test.name, failed)),
             );
         }
-        Card { id: format!("failure-{number}"), state: state_of(outcome), heading, blocks }
+        if self.has_plain_commands {
+            blocks.extend(self.plain_commands(&tests));
+        }
+        // A live page keeps what the user has expanded in a card as long as the card keeps its id.
+        let id = anchor("", (&format!("{:?}", group.key), 1));
+        Card { id, state: state_of(outcome), heading, blocks }
     }
 
     /// A test in a group of several.
@@ -324,8 +361,8 @@ impl<'a> Failures<'a> {
             let output = attempt
                 .text
                 .as_ref()
-                .filter(|_| is_process(test))
-                .map_or("", |text| &text.log.after);
+                .filter(|_| test.is_suite_process())
+                .map_or("", |text| &text.printed);
             blocks.push(Block::Message(FailedProcess::message(&failure.message, output)));
             if !failure.location.is_empty() {
                 blocks.push(Block::Paragraph(
@@ -363,6 +400,18 @@ impl<'a> Failures<'a> {
             (!entries.is_empty())
                 .then(|| Block::Details("Report entries".to_owned(), entries.join("\n"))),
         );
+        if test.role != TestRole::Test
+            && !test.is_suite_process()
+            && let Some(text) = &attempt.text
+        {
+            let output = [&*text.log.before, &text.log.after, &text.printed].concat();
+            if !output.trim().is_empty() {
+                blocks.push(Block::Details(
+                    "Output".to_owned(),
+                    without_middle(&output, MAX_NODE_OUTPUT_BYTES).into_owned(),
+                ));
+            }
+        }
         let is_earlier = |other: &&Attempt| {
             test.role == TestRole::Test && other.is_unsuccessful() && !std::ptr::eq(*other, attempt)
         };
@@ -387,9 +436,4 @@ fn attempt_notes(attempt: &Attempt) -> Vec<String> {
         .filter(|line| !line.is_empty())
         .chain(cause)
         .collect()
-}
-
-/// Whether this stands for the suite processes that failed outside of specs and suite nodes.
-fn is_process(test: &Test) -> bool {
-    test.role != TestRole::Test && test.name.ends_with(FailedProcess::NAME)
 }

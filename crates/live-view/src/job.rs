@@ -2,6 +2,7 @@
 //! the reasons for a failed run first.
 
 use crate::failures::{Failures, results_from_status};
+use crate::setup::setup_blocks;
 use crate::summary::ALL_IN_REPORT;
 use multibeam_html::State;
 use multibeam_html::document::{Block, Document, Phrase};
@@ -47,11 +48,15 @@ pub fn summary_markdown(summary: &Summary<'_>, report: &HtmlReport, commands: &C
     let targets =
         Vec::from_iter(targets_table(summary).iter().map(|line| line.paint(Style::PLAIN)));
     blocks.push(Block::Details(String::new(), targets.join("\n")));
+    if let Some(run) = &summary.record {
+        blocks.extend(setup_blocks(run, &report.results));
+    }
     blocks.extend(ClusterBreakdown::table(&report.by_cluster).blocks);
     blocks.extend(triage_document(summary).blocks);
     let fallback = results_from_status(summary, &report.results);
     blocks.extend(
         Failures::new(summary, fallback.as_ref().unwrap_or(&report.results), Some(commands), None)
+            .with_plain_commands()
             .blocks(),
     );
     if let Some(run) = &summary.record {

@@ -126,7 +126,7 @@ fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
                 brief_time
                     .clone()
                     .with(Role::Plain, &took)
-                    .with(Role::Warn, summary.verdict_caveat()),
+                    .with(Role::Warn, &summary.verdict_caveat()),
                 brief_time,
             )
         }

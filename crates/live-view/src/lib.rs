@@ -22,6 +22,7 @@ pub mod job;
 pub mod layout;
 pub mod narrator;
 mod omissions;
+mod setup;
 mod shorten;
 
 pub mod summary;

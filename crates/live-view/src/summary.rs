@@ -194,5 +194,5 @@ fn last_line(summary: &Summary<'_>) -> Line {
     Line::styled(Role::Plain, &format!("run {run}: "))
         .with(summary.verdict.map_or(Role::Plain, verdict_role), &summary.outcome_text())
         .with(Role::Plain, &format!(", {targets}{}", took.unwrap_or_default()))
-        .with(Role::Warn, summary.verdict_caveat())
+        .with(Role::Warn, &summary.verdict_caveat())
 }

@@ -1,7 +1,7 @@
 //! Groups failures by their cause, or else by their message, and skipped specs by their reason.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -68,6 +68,20 @@ impl<'a> Failure<'a> {
             }
             (None, _) => GroupKey::Interrupted,
         }
+    }
+}
+
+/// Counts failures as every output does: a spec or suite node once in each target, and each suite process.
+#[derive(Debug, Default)]
+pub struct FailureCounter<'a>(BTreeSet<(usize, (&'a str, u32))>);
+
+impl<'a> FailureCounter<'a> {
+    /// How many of `failures` this counter has not counted before.
+    pub fn count_new(&mut self, failures: impl IntoIterator<Item = Failure<'a>>) -> usize {
+        let is_new = |failure: &Failure<'a>| {
+            failure.test.is_suite_process() || self.0.insert((failure.target, failure.test.id()))
+        };
+        failures.into_iter().filter(is_new).count()
     }
 }
 

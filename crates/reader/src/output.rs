@@ -1,5 +1,6 @@
 //! What an attempt printed and reported: its `By()` steps, its log, its report entries, and the events of its namespace.
 
+use multibeam_ginkgo::render::Palette;
 use std::ops::Range;
 use std::sync::LazyLock;
 
@@ -48,6 +49,9 @@ pub struct AttemptText {
     pub more_events: usize,
     /// Its output around the failure.
     pub log: Log,
+    /// The standard output and error of all attempts of its spec, if it is the last one. Ginkgo does not say when they were
+    /// printed.
+    pub printed: String,
 }
 
 impl AttemptText {
@@ -63,16 +67,19 @@ impl AttemptText {
         let ((steps, more_steps), (events, more_events)) =
             (spec_steps(attempt), parse_printed_events(&output[from..]));
         let mut log = spec_log(attempt, output, from);
-        append_lines(&mut log.after, if is_last { &report.captured_std_out_err } else { "" });
         log.shrink(MAX_LOG);
+        let mut printed = String::new();
+        if is_last {
+            append_lines(&mut printed, &report.captured_std_out_err);
+        }
         let shorten =
             |text: &str| without_colours(&without_middle(text, MAX_MESSAGE_BYTES)).into_owned();
         let entries = attempt.entries.iter().take(MAX_ENTRIES);
         Self {
             entries: entries
                 .map(|entry| AttemptEntry {
-                    name: shorten(&entry.name),
-                    value: shorten(&entry.value),
+                    name: shorten(&Palette::Plain.expand_tags(&entry.name)),
+                    value: shorten(&Palette::Plain.expand_tags(&entry.value)),
                 })
                 .collect(),
             more_entries: attempt.entries.len().saturating_sub(MAX_ENTRIES),
@@ -81,6 +88,7 @@ impl AttemptText {
             events,
             more_events,
             log,
+            printed: without_middle(&printed, MAX_LOG).into_owned(),
         }
     }
 
@@ -106,7 +114,10 @@ impl AttemptText {
     pub(crate) fn bytes(&self) -> usize {
         let entries = self.entries.iter().map(|entry| entry.name.len() + entry.value.len());
         let steps = self.steps.iter().map(|step| step.text.len());
-        entries.chain(steps).sum::<usize>() + self.log.before.len() + self.log.after.len()
+        entries.chain(steps).sum::<usize>()
+            + self.log.before.len()
+            + self.log.after.len()
+            + self.printed.len()
     }
 }
 
@@ -347,14 +358,23 @@ mod tests {
               {"SpecEventType":"By","Message":"collect","TimelineLocation":{"Order":5,"Offset":8,"Time":"2026-01-01T00:00:03Z"}}],
             "Failure":{"Message":"no","TimelineLocation":{"Order":4,"Offset":8}}}"#,
         );
-        let AttemptText { log, steps, more_steps: more, .. } = text_of(&report);
+        let AttemptText { log, printed, steps, more_steps: more, .. } = text_of(&report);
         let before = "STEP: create @ 01/01/26 00:00:01\none\nSTEP: wait @ 01/01/26 00:00:02\ntwo\n";
         assert_eq!(log.before, before);
-        assert_eq!(log.after, "STEP: collect @ 01/01/26 00:00:03\nafter\nout\n");
+        assert_eq!(log.after, "STEP: collect @ 01/01/26 00:00:03\nafter\n");
+        assert_eq!(printed, "out\n");
         let texts: Vec<&str> = steps.iter().map(|step| step.text.as_str()).collect();
         assert_eq!((texts, more), (vec!["create", "wait", "collect"], 0));
         assert_eq!(steps[0].at, 1_767_225_601_000_000_000);
         assert_eq!((steps[0].until, steps[1].until), (Some(1_767_225_602_000_000_000), None));
+    }
+
+    #[test]
+    fn report_entries_lose_the_marks_of_colours() {
+        let report = report(
+            r#"{"ReportEntries":[{"Name":"{{bold}}size","Value":{"Representation":"{{red}}7{{/}} {{.Count}}"}}]}"#,
+        );
+        assert_eq!(text_of(&report).entries[0].to_string(), "size: 7 {{.Count}}");
     }
 
     #[test]

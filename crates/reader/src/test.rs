@@ -1,5 +1,6 @@
 //! A spec, suite node, or other test in one run of a target.
 
+use multibeam_model::outcome::SUITE_PROCESS;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -140,6 +141,11 @@ impl Test {
     /// Whether it counts toward a comparison: a test always does, a suite node or a step only if it failed.
     pub fn is_counted(&self) -> bool {
         self.role == TestRole::Test || self.has_failed()
+    }
+
+    /// Whether it stands for the suite processes that failed outside of specs and suite nodes.
+    pub fn is_suite_process(&self) -> bool {
+        self.role != TestRole::Test && self.name.ends_with(SUITE_PROCESS)
     }
 
     /// The test's name without its class or package.

@@ -11,6 +11,7 @@ mod target;
 #[cfg(test)]
 mod tests;
 
+use multibeam_text::count;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -191,13 +192,19 @@ impl<'a> Summary<'a> {
     }
 
     /// A suffix for the verdict, if the verdict alone would mislead.
-    pub fn verdict_caveat(&self) -> &'static str {
-        let conclusion = self.conclusion.as_ref().filter(|_| self.verdict.is_some());
-        if conclusion.is_some_and(Conclusion::has_only_known_failures) {
-            ", but only with known failures"
-        } else {
-            ""
+    pub fn verdict_caveat(&self) -> String {
+        let mut caveat = String::new();
+        let Some(conclusion) = self.conclusion.as_ref().filter(|_| self.verdict.is_some()) else {
+            return caveat;
+        };
+        if conclusion.has_only_known_failures() {
+            caveat += ", but only with known failures";
         }
+        if let Some(left_out) = conclusion.triage().not_rerun {
+            let verb = if left_out.get() == 1 { "was" } else { "were" };
+            caveat += &format!("; {} {verb} not run again", count(left_out.get(), "other failure"));
+        }
+        caveat
     }
 
     /// Whether the run ended early because a target had no usable cluster.

@@ -5,6 +5,7 @@
 //! the user's list of known failures.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
 
 use serde::de::{Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -47,6 +48,9 @@ pub struct Triage {
     /// Skipped specs that could not be tried on one of their target's clusters.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skips_unchecked: Vec<UncheckedSkips>,
+    /// For a rerun: how many of the specs that had failed it leaves out, because of `--spec` or a filter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_rerun: Option<NonZeroUsize>,
 }
 
 /// A spec that skips itself on one of a target's clusters is normally tried on the others. This counts the specs that

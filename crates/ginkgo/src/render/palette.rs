@@ -50,7 +50,7 @@ impl Palette {
 
     /// Replaces tags such as `{{red}}` with their escape sequences, in a single pass from left to right. Use this
     /// wherever Ginkgo uses a text as a format string, because Ginkgo expands tags there, but not in format arguments.
-    pub(super) fn expand_tags(self, text: &str) -> Cow<'_, str> {
+    pub fn expand_tags(self, text: &str) -> Cow<'_, str> {
         if !text.contains("{{") {
             return Cow::Borrowed(text);
         }

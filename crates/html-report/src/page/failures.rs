@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::compare;
 use multibeam_html::{Markup, PreEscaped, State, badge, card, definition_list, filter_input, html};
-use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
+use multibeam_reader::groups::{Failure, FailureCounter, FailureGroup, GroupKey};
 use multibeam_reader::message::Likeness;
 use multibeam_reader::roster::CLUSTER_FACT_PREFIX;
 use multibeam_reader::{FailureKind, TargetRun, TestRole};
@@ -124,22 +124,32 @@ pub(super) fn known_cause_links(summary: &Summary<'_>, groups: &[FailureGroup<'_
     }
 }
 
-/// How often a group's tests failed: once for each test and target.
+/// How often a group's tests failed.
 fn size(group: &FailureGroup<'_>) -> usize {
-    group.failures.chunk_by(|a, b| std::ptr::eq(a.test, b.test)).count()
+    FailureCounter::default().count_new(group.failures.iter().copied())
 }
 
 /// Summarizes the number of failures of each kind.
 fn overview(summary: &Summary<'_>, groups: &[FailureGroup<'_>]) -> Markup {
+    // A suite node can be in several groups, and counts in the first.
+    let mut counter = FailureCounter::default();
+    let sizes: Vec<_> = groups
+        .iter()
+        .map(|group| (&group.key, counter.count_new(group.failures.iter().copied())))
+        .collect();
     let count_of = |kind: Option<FailureKind>| {
-        let is_of_kind = |group: &&FailureGroup<'_>| match group.key {
+        let of_kind = sizes.iter().filter(|(key, _)| match key {
             GroupKey::Cause(_) => false,
-            GroupKey::Message(actual, _) => Some(actual) == kind,
+            GroupKey::Message(actual, _) => Some(*actual) == kind,
             GroupKey::Interrupted => kind.is_none(),
-        };
-        groups.iter().filter(is_of_kind).map(size).sum::<usize>()
+        });
+        of_kind.map(|(_, size)| size).sum::<usize>()
     };
-    let known = Vec::from_iter(groups.iter().filter(|group| group.cause.is_some()).map(size));
+    let known: Vec<usize> = sizes
+        .iter()
+        .filter(|(key, _)| matches!(key, GroupKey::Cause(_)))
+        .map(|(_, size)| *size)
+        .collect();
     let (explained, unexplained) =
         (known.iter().sum::<usize>(), count_of(Some(FailureKind::Failed)));
     let (failures, causes) =

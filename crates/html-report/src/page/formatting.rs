@@ -29,7 +29,7 @@ pub(super) fn format_time(nanos: i64) -> String {
 }
 
 /// Formats a time as `2026-12-24 21:03:12 UTC`.
-pub(super) fn format_date_time(time: &GoTime) -> String {
+pub fn format_date_time(time: &GoTime) -> String {
     let nanos = multibeam_run_format::run_json::timestamp_from_go(time).0;
     format!("{} UTC", GoTime::from_unix_nanos(nanos).format_for_junit().replace('T', " "))
 }

@@ -4,6 +4,7 @@
 //! supply only spec names, because a downloaded file must not be able to choose the binary that runs, or its arguments.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::catalog::Catalog;
@@ -34,6 +35,8 @@ pub(super) struct Rerun {
     targets: BTreeMap<String, SpecsToRerun>,
     /// Problems that keep the rerun from passing even if all its specs pass, such as a failed plugin.
     problems: Vec<Problem>,
+    /// The failed specs that `--spec` or a filter leaves out.
+    left_out: BTreeSet<String>,
     /// The user's `--spec`.
     name_filter: Option<String>,
     /// `None` if the command line has no spec filter. Otherwise the user's `--focus` values, which are empty if only
@@ -163,7 +166,7 @@ impl Rerun {
         spec.certified = false;
         spec.mode = None;
         spec.rerun_of = Some(run.clone());
-        Ok(Self { run, targets, problems, name_filter, user_focus })
+        Ok(Self { run, targets, problems, left_out: BTreeSet::new(), name_filter, user_focus })
     }
 
     /// Sets each target's focus to the specs to rerun. Returns the specs for which the rerun must have results.
@@ -197,7 +200,8 @@ impl Rerun {
                 },
             );
         }
-        Ok(RerunExpectations { specs_by_target: specs, problems: self.problems })
+        let left_out = NonZeroUsize::new(self.left_out.len());
+        Ok(RerunExpectations { specs_by_target: specs, problems: self.problems, left_out })
     }
 
     /// Builds each target's focus directly from the earlier spec names. This is for runs in pods or on a coordinator
@@ -296,6 +300,8 @@ impl Rerun {
                 missing.push(name.as_str());
             }
         }
+        let failed = filtered_out.iter().filter(|name| to_rerun.failed.contains(**name));
+        self.left_out.extend(failed.map(|name| (*name).to_owned()));
         if !filtered_out.is_empty() {
             notices.warn(format_args!(
                 "the filters leave out {}",
@@ -341,7 +347,9 @@ impl Rerun {
             .hint(format!("`multibeam logs {run} --failed` shows them")));
         }
         for (target, to_rerun) in &mut self.targets {
-            to_rerun.failed.retain(|name| ids(target, name).iter().any(|id| matching.contains(id)));
+            let is_left_out =
+                |name: &String| ids(target, name).iter().all(|id| !matching.contains(id));
+            self.left_out.extend(to_rerun.failed.extract_if(.., is_left_out));
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 //! [`Conclusion`](multibeam_run_format::Conclusion) decides whether the CI job passes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::disposition::{SpecDisposition, is_multibeam_reason};
@@ -45,6 +46,9 @@ pub struct RerunExpectations {
     pub specs_by_target: BTreeMap<String, BTreeSet<String>>,
     /// Problems that were known before the rerun started.
     pub problems: Vec<Problem>,
+    /// How many of the specs that had failed the user has left out.
+    #[serde(default, rename = "leftOut", skip_serializing_if = "Option::is_none")]
+    pub left_out: Option<NonZeroUsize>,
 }
 
 impl TriageCriteria {
@@ -84,6 +88,7 @@ pub fn triage_results(
     {
         triage.problems = check_rerun(results, expected, notices)?;
     }
+    triage.not_rerun = criteria.rerun.as_ref().and_then(|rerun| rerun.left_out);
     if let Some(notes) = &criteria.known_failures_text {
         // `i64::MAX` as the current time disables the check for notes dated in the future, which already ran when the
         // run started.

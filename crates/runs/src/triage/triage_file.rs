@@ -1,6 +1,7 @@
 //! Writes `triage.json`, which says which failures of a run are flaky, consistent, or known.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
 
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::problem::{Problem, ProblemKind};
@@ -35,6 +36,9 @@ struct TriageFile {
     /// Specs that skipped themselves on one of a target's clusters, and could not be tried on another.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     skips_unchecked: Vec<UncheckedSkips>,
+    /// How many failed specs a rerun leaves out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    not_rerun: Option<NonZeroUsize>,
 }
 
 /// Replaces the triage of a run. No file is created for an empty triage.
@@ -71,6 +75,7 @@ fn save(dir_lock: &RunDirOwner, triage: Triage) -> Result<(), Error> {
         problems,
         test_main_unchecked,
         skips_unchecked,
+        not_rerun,
     } = triage;
     let needs_problems_key =
         !problems.is_empty() || !stored::legacy_problems(known_failures.as_ref()).is_empty();
@@ -83,6 +88,7 @@ fn save(dir_lock: &RunDirOwner, triage: Triage) -> Result<(), Error> {
         problems,
         test_main_unchecked,
         skips_unchecked,
+        not_rerun,
     };
     let json = serde_json::to_string_pretty(&triage_file).or_fail(ErrorKind::Environment)?;
     write_with_checksum(dir_lock, TRIAGE_JSON, (json + "\n").as_bytes())

@@ -47,6 +47,11 @@ impl PageUrls {
         format!("{}?target={target}&spec={}", self.log(run), percent_encode(spec))
     }
 
+    /// The entries of a target's log that have these words.
+    pub fn log_search(&self, run: &str, target: usize, words: &str) -> String {
+        format!("{}?target={target}&find={}", self.log(run), percent_encode(words))
+    }
+
     /// A file of a target.
     pub fn file(&self, run: &str, target: usize, name: &str) -> String {
         format!("{}/files/{target}/{name}", self.run(run))

@@ -12,10 +12,12 @@ use multibeam_live_view::summary::{not_run_cause_lines, warning_lines};
 use multibeam_live_view::{Style, elapsed_between, eta};
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
-use multibeam_reader::{Run, Test};
+use multibeam_reader::{Run, Test, TestRole};
 use multibeam_run_format::Conclusion;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT};
-use multibeam_run_format::summary::{RunState, Summary, resumed_suffix};
+use multibeam_run_format::summary::{
+    RunState, Summary, describe_failures_outside_of_specs, resumed_suffix,
+};
 use multibeam_text::{capitalize_first, count, escape_unprintable, fit_to_width, to_sentence};
 
 use super::document::NAME_WIDTH;
@@ -136,11 +138,10 @@ impl RunPage<'_> {
             (!is_active || summary.targets.len() > 1)
                 .then(|| target::time_text(self.summary, index, self.now, true)),
         );
-        details.extend(
-            target
-                .is_prepared
-                .then(|| format!("{} of {} specs", counts.finished(), counts.selected())),
-        );
+        details.extend(target.is_prepared.then(|| {
+            let others = describe_failures_outside_of_specs([target]);
+            format!("{} of {} specs{others}", counts.finished(), counts.selected())
+        }));
         details.extend(
             (target.lost_attempts > 0)
                 .then(|| count(target.lost_attempts as usize, "lost attempt")),
@@ -173,10 +174,11 @@ impl RunPage<'_> {
             let command = format!("multibeam results {}", escape_unprintable(&summary.run));
             return html! { p { "The results of this run have not been written yet. " code { (command) } " writes them." } };
         }
-        let (fallback, log_url) =
-            (results_from_status(self.summary, results), |target, spec: &str| {
-                self.urls.spec_log(&summary.run, target, spec)
-            });
+        let fallback = results_from_status(summary, results);
+        let log_url = |target, test: &Test| match test.role {
+            TestRole::Test => self.urls.spec_log(&summary.run, target, &test.name),
+            _ => self.urls.log_search(&summary.run, target, &test.name),
+        };
         let results = fallback.as_ref().unwrap_or(results);
         let blocks = Failures::new(self.summary, results, None, Some(&log_url)).blocks();
         html! {

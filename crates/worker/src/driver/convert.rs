@@ -1,5 +1,6 @@
 //! Converts spec states between Ginkgo's types and Multibeam's, and classifies and shortens failures.
 
+use multibeam_ginkgo::protocol::SpecReport;
 use multibeam_ginkgo::spec;
 use multibeam_model::SpecState;
 use multibeam_text::message::{excerpt, without_middle};
@@ -29,6 +30,17 @@ pub(super) fn to_ginkgo_state(state: SpecState) -> spec::SpecState {
         SpecState::Interrupted => spec::SpecState::Interrupted,
         SpecState::TimedOut => spec::SpecState::Timedout,
     }
+}
+
+/// The message of a report, for events. A failure has the text that the reports will show, with the value of a panic
+/// and with the failures that followed.
+pub(super) fn event_message(report: &SpecReport) -> String {
+    if report.header.state.is_failure()
+        && let Ok(parsed) = multibeam_ginkgo::report::SpecReport::parse(&report.raw)
+    {
+        return shorten_failure_message(&parsed.full_message());
+    }
+    shorten_failure_message(report.header.failure_message().unwrap_or_default())
 }
 
 /// An excerpt of a failure message, for events. The report has the full message.

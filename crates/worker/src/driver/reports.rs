@@ -13,7 +13,7 @@ use multibeam_model::spec_text::is_disruptive;
 use multibeam_model::{AttemptId, SpecState};
 
 use super::convert::{
-    from_ginkgo_state, is_non_interrupt_failure, outage_could_explain, shorten_failure_message,
+    event_message, from_ginkgo_state, is_non_interrupt_failure, outage_could_explain,
 };
 use super::suite_map::SAME_SPECS_HINT;
 use super::{Driver, ExpectedSpec, LedgerUpload, Output, PendingRequest, Ticket};
@@ -193,7 +193,7 @@ impl Driver {
             spec: expected.spec,
             state,
             run_time_us: u64::try_from(header.run_time / 1000).unwrap_or(0),
-            message: shorten_failure_message(message),
+            message: event_message(report),
         };
         let mut report = Report {
             attempt,
@@ -315,11 +315,11 @@ impl Driver {
             from_ginkgo_state(report.header.state)
         };
         // For a skipped node, this is the message passed to `Skip()`.
-        let message = report.header.failure_message().unwrap_or_default();
+        let message = event_message(&report);
         let done_event = ProcessEvent::SuiteNodeDone {
             node: report.header.leaf_node_type.clone(),
             state,
-            message: shorten_failure_message(message),
+            message,
         };
         let node = SuiteNode {
             process: self.process,

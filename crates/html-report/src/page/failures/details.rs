@@ -1,5 +1,6 @@
 //! Renders a test with its attempts in the HTML report.
 
+use crate::plain_command::plain_command;
 use multibeam_run_format::cause::Cause;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -103,17 +104,18 @@ impl<'a> Details<'a> {
             }));
         let (omitted, shown) =
             telling.split_at(telling.len().saturating_sub(max_bytes / MIN_PART_BYTES));
-        let noun = if test.role == TestRole::Test { "Attempt" } else { "Process" };
+
         let content = html! {
             (self.context(index, test))
             @if !omitted.is_empty() { p.cut { (count(omitted.len(), "earlier attempt")) " left out; " (self.whole_text(index)) } }
             @for (attempt, number) in shown {
-                @if attempts.len() > 1 {
-                    h4 { (noun) " " (number) " of " (attempts.len()) " " (badge(state_of(&attempt.outcome), attempt.outcome.label())) }
+                @if test.attempts.len() > 1 {
+                    h4 { (attempt_heading(test, attempt, *number, attempts.len())) " " (badge(state_of(&attempt.outcome), attempt.outcome.label())) }
                 }
                 (self.attempt(index, test, attempt, max_bytes / shown.len()))
             }
-            (self.commands(test))
+            (self.commands(index, test))
+            p { a href={ "#" (target.anchor(test)) } { "Link to this failure" } }
         };
         self.budget.spend(content.0.len());
         html! { details.failure id=[id] open[self.is_expanded] { summary { (name) } div { (content) } } }
@@ -214,6 +216,11 @@ impl<'a> Details<'a> {
         let (failures, omitted) = attempt
             .failures
             .split_at(attempt.failures.len().min((max_bytes / MIN_PART_BYTES).max(1)));
+        let printed_caption = if test.role == TestRole::Test && test.attempts.len() > 1 {
+            "Standard output and error of all attempts"
+        } else {
+            "Standard output and error"
+        };
         let failure_bytes = max_bytes / failures.len().max(1);
         html! {
             @for (failure, number) in failures.iter().zip(1..) {
@@ -235,6 +242,7 @@ impl<'a> Details<'a> {
                 (render_steps(attempt, text, max_bytes))
                 (render_events(&text.events, text.more_events, max_bytes))
                 @if !text.log.is_empty() { (code_block("Log", &format_log(&text.log.excerpt(max_bytes / 4), &rest))) }
+                @if !text.printed.is_empty() { (log_block(printed_caption, &text.printed, max_bytes / 4, &rest)) }
             } @else if attempt.span.is_some() {
                 p.cut { "Its stack and output are left out; " (escape_unprintable(&rest)) }
             }
@@ -242,17 +250,33 @@ impl<'a> Details<'a> {
     }
 
     /// The shell commands that rerun a spec and print its log.
-    fn commands(&self, test: &Test) -> Markup {
+    fn commands(&self, index: usize, test: &Test) -> Markup {
         // Suite nodes and plugin tests cannot be run individually, and a shell argument cannot contain NUL.
-        let is_spec =
-            test.role == TestRole::Test && !is_plugin_test(&test.name) && !test.name.contains('\0');
-        let Some(commands) = self.run.commands.as_ref().filter(|_| is_spec) else {
+        if test.role != TestRole::Test || is_plugin_test(&test.name) || test.name.contains('\0') {
             return html! {};
-        };
-        html! {
-            @if test.has_failed() { (command_block("Rerun this spec", &commands.rerun_spec(&test.name))) }
-            (command_block("Show the full log", &commands.log_of(&test.name)))
         }
+        let results = &self.run.results.targets[index];
+        let plain = self
+            .run
+            .record()
+            .and_then(|run| plain_command(run, &run.targets[index], results, test));
+        html! {
+            @if let Some(commands) = &self.run.commands {
+                @if test.has_failed() { (command_block("Rerun this spec", &commands.rerun_spec(&test.name))) }
+                (command_block("Show the full log", &commands.log_of(&test.name)))
+            }
+            @if let (true, Some(plain)) = (test.has_failed(), plain) { (command_block("Run it without Multibeam", &plain)) }
+        }
+    }
+}
+
+/// Names the attempt that is this `number` among `total`. That of a suite node is named after its process.
+fn attempt_heading(test: &Test, attempt: &Attempt, number: usize, total: usize) -> String {
+    match attempt.span {
+        Some(span) if test.role != TestRole::Test && span.process > 0 => {
+            format!("Process {}", span.process)
+        }
+        _ => format!("Attempt {number} of {total}"),
     }
 }
 
