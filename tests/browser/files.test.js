@@ -102,6 +102,37 @@ test('pages in files', async (t) => {
     assert.deepEqual(page.mistakes, []);
   });
 
+  await t.test('coverage: Escape returns to the map after a search, and "untested" finds only what needs a test', async () => {
+    await open('coverage');
+    const operation = page.locator('.map a').nth(300);
+    await page.getByRole('searchbox').fill('parcel');
+    await operation.focus();
+    await page.keyboard.press('Enter');
+    await isOnScreen(page.locator(await operation.getAttribute('href')).and(page.locator(':focus')));
+    await page.keyboard.press('Escape');
+    await isOnScreen(operation.and(page.locator(':focus-visible')));
+    await page.getByRole('searchbox').fill('untested');
+    const rows = page.locator('#operations-table tbody tr:visible');
+    assert.ok(await rows.count() > 0);
+    assert.equal(await rows.filter({ hasText: /needs no test|not required/ }).count(), 0);
+  });
+
+  for (const [name, rows] of [['grid', 'tr.test'], ['compare', '[data-group], tbody tr'], ['coverage', 'tbody tr']]) {
+    await t.test(`Back restores the search of the ${name}`, async () => {
+      await open(name);
+      const [box, shown] = [page.getByRole('searchbox').first(), page.locator(rows).filter({ visible: true })];
+      await box.fill('parcel');
+      const few = await shown.count();
+      await page.locator('.skip').dispatchEvent('click');
+      await page.waitForURL(/#/);
+      await box.fill('');
+      assert.ok(await shown.count() > few);
+      await page.goBack();
+      await waitFor('the search', async () => await box.inputValue() === 'parcel');
+      assert.equal(await shown.count(), few);
+    });
+  }
+
   await t.test('the filter and the order of the grid are in its address', async () => {
     await open('grid');
     await tabTo(page, page.getByRole('searchbox').first());
@@ -131,6 +162,22 @@ test('pages in files', async (t) => {
       await sees(page, 'pre', 'message 2 <script>');
       assert.deepEqual(page.mistakes, []);
     });
+  }
+});
+
+test('a pasted name finds its spec, and no other', async (t) => {
+  const [here, page] = [scratch(t), await browse(t)];
+  const names = ['proxy with --port 0', 'proxy with --unix-socket=/path', 'get -o wide'];
+  here.generate(names.map((name, at) => [name, `say=message ${'!'.repeat(at)}`]));
+  await here.run('run -f run.yaml', 1);
+  await here.run('grid --html grid.html');
+  for (const [file, rows] of [[here.at('results', here.runs()[0], 'index.html'), '.failure'], [here.at('grid.html'), 'tr.test']]) {
+    await page.goto(`file://${file}`);
+    for (const name of names) {
+      await page.getByRole('searchbox').first().fill(name);
+      await sees(page, rows, name);
+      assert.equal(await page.locator(`${rows}:visible`).count(), 1, `${name} in ${file}`);
+    }
   }
 });
 

@@ -180,3 +180,39 @@ test('a run on services is followed, searched, and cancelled through `web --endp
   await follow(link(page, 'Runs'));
   await sees(page, '[data-part=earlier]', 'incomplete');
 });
+
+test('what is expanded stays open, a cancel shows its outcome, and the ended page has the names', async (t) => {
+  const [here, page] = [scratch(t), await browse(t)];
+  const doors = Array.from({ length: 14 }, (_, number) => [`door ${number}`, 'say=no route']);
+  here.generate([...doors, ['a late door', 'pause+say=no route'], ['another', 'pause+say=locked'], ['waits', 'hang']]);
+  const run = here.start('run -f run.yaml --web');
+  await page.goto(await run.address());
+  await firstRun(page).click();
+  await sees(page, FAILURES, '14 specs failed');
+  await page.getByText('4 more').click();
+  here.unpause();
+  await sees(page, FAILURES, '16 specs failed');
+  await sees(page, `${FAILURES} details[open] summary`, '5 more');
+
+  await link(page, 'Cancel the run…').click();
+  await page.getByRole('button', { name: 'Cancel this run' }).click();
+  await run.status;
+  await sees(page, '.verdict', 'cancelled');
+  for (const name of ['a late door', 'door 1']) await sees(page, `${FAILURES} li`, name);
+  assert.equal(await page.locator(`${RUNNING} tr`).count(), 0);
+});
+
+test('the search of the log finds the spec whose link has led there', async (t) => {
+  const [here, page] = [scratch(t), await browse(t)];
+  here.generate([['proxy with --port 0', 'say=no port'], ['get -o wide', 'say=too narrow'], ['get', 'pass']]);
+  await here.run('run -f run.yaml', 1);
+  const address = await here.start('web').address();
+  for (const message of ['no port', 'too narrow']) {
+    await page.goto(`${address}runs/${here.runs()[0]}`);
+    await page.locator(`${FAILURES} article`).filter({ hasText: message }).getByRole('link', { name: 'Its log' }).click();
+    await sees(page, 'pre', message);
+    await Promise.all([page.waitForURL(/find=/), page.getByRole('button', { name: 'Search' }).click()]);
+    await sees(page, 'pre', message);
+    assert.equal(await page.locator('article').count(), 1);
+  }
+});

@@ -13,7 +13,7 @@ import { chromium } from 'playwright-core';
 
 /** Only a test that fails waits for this long. */
 const LIMIT = 120_000;
-const SUITE = fileURLToPath(new URL('../suites/bin/2.28.0/quirks.test', import.meta.url));
+const suite = (name) => fileURLToPath(new URL(`../suites/bin/2.28.0/${name}.test`, import.meta.url));
 
 export async function waitFor(what, found) {
   for (const end = Date.now() + LIMIT; Date.now() < end; await sleep(50)) {
@@ -27,15 +27,16 @@ export async function waitFor(what, found) {
 export function scratch(t) {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'mb-browser-'));
   const at = (...names) => path.join(directory, ...names);
-  fs.writeFileSync(at('run.yaml'), JSON.stringify({
+  const writeRunFile = (name, env) => fs.writeFileSync(at('run.yaml'), JSON.stringify({
     apiVersion: 'multibeam.dev/v1',
     kind: 'Run',
     certified: false,
-    suite: { binary: SUITE, env: { QUIRK: 'gates', QUIRK_GATES: directory } },
+    suite: { binary: suite(name), env },
     // With a process for each spec, none waits behind a gate.
     defaults: { processes: 9 },
     targets: [{ name: 'quirks', clusters: [{ name: 'east' }] }],
   }));
+  writeRunFile('quirks', { QUIRK: 'gates', QUIRK_GATES: directory });
   const programs = [];
   t.after(async () => {
     for (const { child } of programs) child.kill('SIGKILL');
@@ -69,6 +70,13 @@ export function scratch(t) {
       assert.equal(await program.status, status, program.output);
       return program.output;
     },
+    /** Replaces the suite with these specs, each a name and an action of the generated suite. */
+    generate(specs) {
+      const nodes = specs.map(([text, action], id) => ({ id: id + 1, kind: 'It', text, does: [action] }));
+      fs.writeFileSync(at('suite.json'), JSON.stringify({ nodes }));
+      writeRunFile('generated', { GENERATED_SUITE: at('suite.json'), GENERATED_STATE: at('suite') });
+    },
+    unpause() { fs.writeFileSync(at('suite', 'go-on'), ''); },
     fail(...gates) { for (const gate of gates) fs.writeFileSync(at(String(gate)), ''); },
     runs: () => fs.readdirSync(at('results')).filter((name) => /^\d/.test(name)).sort(),
   };

@@ -245,6 +245,8 @@ func act(ctx SpecContext, does string, id int) {
 		request()
 	case "print":
 		GinkgoWriter.Println(value)
+	case "stdout":
+		fmt.Println(value)
 	case "tell":
 		GinkgoWriter.Println(os.Getenv("GENERATED_TOLD"))
 	case "step":

@@ -5,7 +5,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::support::generated::{GeneratedSuite, it};
-use crate::support::markers::Case;
+use crate::support::markers::{Case, RunEnd};
 use crate::support::web;
 
 const RUN: &str = "run --suite ./s.test --processes 1";
@@ -13,6 +13,11 @@ const RUN: &str = "run --suite ./s.test --processes 1";
 #[test]
 fn slow_every_output_has_all_text_of_each_kind_of_failure() {
     Case::with_all_endings().check();
+}
+
+#[test]
+fn slow_so_has_every_output_while_a_run_lasts_and_after_it_has_died() {
+    Case { has_failing_node: false, end: RunEnd::Died, ..Case::with_all_endings() }.check();
 }
 
 #[test]

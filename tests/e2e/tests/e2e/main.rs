@@ -46,6 +46,7 @@ mod library;
 mod logins;
 mod managed;
 mod nightly_runs;
+mod one_story;
 mod other_people;
 mod outputs;
 mod plugins;

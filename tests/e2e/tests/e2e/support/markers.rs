@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::generated::{GeneratedSuite, it, node};
 use super::interrupted::first_target_counts;
+use super::processes::wait_for_suites_to_exit;
 use super::system::System;
 use super::web;
 
@@ -38,13 +39,22 @@ pub(crate) enum Ending {
     Cause,
 }
 
+/// How a run ends. One that does not finish waits in a serial spec, where its live outputs are checked, and never reaches
+/// another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RunEnd {
+    Finished,
+    Stopped,
+    /// Its process is killed, so this is not for runs on services.
+    Died,
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Case {
     /// The names need not differ.
     pub(crate) specs: Vec<(&'static str, Ending)>,
     pub(crate) has_failing_node: bool,
-    /// Whether the run is stopped in a serial spec, and never reaches another one.
-    pub(crate) is_stopped: bool,
+    pub(crate) end: RunEnd,
     pub(crate) clusters: &'static [&'static str],
     pub(crate) is_on_services: bool,
 }
@@ -84,7 +94,7 @@ impl Case {
         Self {
             specs: specs.into(),
             has_failing_node: true,
-            is_stopped: false,
+            end: RunEnd::Finished,
             clusters: &["a"],
             is_on_services: false,
         }
@@ -132,7 +142,7 @@ impl Case {
             nodes.push(node("AfterSuite", &[&action]));
             markers.messages.push(message);
         }
-        if self.is_stopped {
+        if self.end != RunEnd::Finished {
             let steps = [
                 it("waits", &[if is_healthy { "pass" } else { "pause" }]),
                 it("comes too late", &[]),
@@ -148,7 +158,7 @@ impl Case {
             self.specs.iter().filter(|(_, ending)| endings.contains(ending)).count()
         };
         let (passed, skipped) = (count(&[Ending::Pass, Ending::Flake]), count(&[Ending::Skip]));
-        let stopped = usize::from(self.is_stopped);
+        let stopped = usize::from(self.end == RunEnd::Stopped);
         [passed, self.specs.len() - passed - skipped, stopped, skipped, stopped]
     }
 
@@ -166,7 +176,8 @@ impl Case {
         suite.output(&format!("run -f run.yaml {site}"), 0);
         suite.scratch.write("suite.json", &marked.read("suite.json"));
         let mut run = suite.start(&format!("run -f run.yaml {site}"));
-        if self.is_stopped {
+        let outputs = Outputs { case: self, suite: &suite, markers };
+        if self.end != RunEnd::Finished {
             assert!(suite.wait_for_pause(&mut run), "{:?}", run.wait());
             // Another cluster may still be running parallel specs.
             wait_for("all other specs", || {
@@ -175,13 +186,20 @@ impl Case {
                 (counts["passed"] == self.counts()[0] && counts["failed"] == self.counts()[1])
                     .then_some(())
             });
+            outputs.check_unfinished("running", &site);
+            if self.end == RunEnd::Died {
+                run.signal(Signal::SIGKILL);
+                let _ = run.wait();
+                wait_for_suites_to_exit(suite.scratch.path());
+                outputs.check_unfinished("died", &site);
+                return;
+            }
             match &system {
                 Some(system) => drop(system.run(&["cancel"]).expect(0)),
                 None => run.signal(Signal::SIGTERM),
             }
         }
         let summary = run.wait().stdout;
-        let outputs = Outputs { case: self, suite: &suite, markers };
         let results = suite.scratch.runs().pop().unwrap();
         outputs.check_summary("run", &summary);
         outputs.check_files(&results);
@@ -228,6 +246,11 @@ impl Outputs<'_> {
 
     fn check_summary(&self, output: &str, text: &str) {
         self.assert_failures(output, text);
+        assert_eq!(
+            text.contains("1 suite node failed"),
+            self.case.has_failing_node,
+            "{output}: {text}"
+        );
         let columns = self.case.counts().into_iter().enumerate();
         let row =
             Vec::from_iter(columns.filter_map(|(column, n)| (column < 2 || n > 0).then_some(n)));
@@ -244,6 +267,8 @@ impl Outputs<'_> {
         assert_shows(output, page, &[&self.markers.details, &self.markers.flake_details]);
         let headline =
             page.split_once("class=\"headline\"").unwrap().1.split_once("</p>").unwrap().0;
+        let has_node = headline.contains("1 suite node failed");
+        assert_eq!(has_node, self.case.has_failing_node, "{output}: {headline}");
         let [passed, others @ ..] = self.case.counts();
         assert!(headline.contains(&format!(" {passed} spec")), "{output}: {headline}");
         for (number, label) in
@@ -255,6 +280,38 @@ impl Outputs<'_> {
                 "{output}: {headline}"
             );
         }
+    }
+
+    /// Checks the outputs of a run that is in `state`, which is not its end.
+    fn check_unfinished(&self, state: &str, place: &str) {
+        let [passed, failed, ..] = self.case.counts();
+        let status: Value =
+            serde_json::from_str(&self.of(&format!("status --json {place}"))).unwrap();
+        assert_eq!(status["state"], state, "{status:#}");
+        assert_eq!([&status["counts"]["passed"], &status["counts"]["failed"]], [passed, failed]);
+        let run = status["run"].as_str().unwrap();
+
+        let server = self.suite.start(&format!("web --listen 127.0.0.1:0 {place}"));
+        let list = web::page(&server, "");
+        let page = web::page(&server, &format!("runs/{run}"));
+        let report = web::page(&server, &format!("runs/{run}/report"));
+        let results = self.of(&format!("results {run} --to results-{state} {place}"));
+        for (output, text) in
+            [("list", &list), ("page", &page), ("report", &report), ("results", &results)]
+        {
+            assert!(text.to_lowercase().contains(state), "the {output} lacks {state}:\n{text}");
+        }
+        assert!(
+            failed == 0 || list.contains(&format!("class=\"number failed\">{failed}<")),
+            "{list}"
+        );
+        let title = format!("{failed} spec{} failed", if failed == 1 { "" } else { "s" });
+        for (output, text) in [("page", &page), ("results", &results)] {
+            assert!(failed == 0 || text.contains(&title), "the {output} lacks {title}:\n{text}");
+            assert_shows(output, text, &[&self.markers.messages]);
+        }
+        self.assert_failures("the report so far", &report);
+        assert!(failed == 0 || report.contains(&format!(", {failed} failed")), "{report}");
     }
 
     fn check_files(&self, results: &Results) {
@@ -296,7 +353,15 @@ impl Outputs<'_> {
         self.check_logs(run, place);
 
         let server: Program = self.suite.start(&format!("web --listen 127.0.0.1:0 {place}"));
-        self.assert_failures("the page of the run", &web::page(&server, &format!("runs/{run}")));
+        let page = web::page(&server, &format!("runs/{run}"));
+        self.assert_failures("the page of the run", &page);
+        assert_eq!(page.contains("1 suite node failed"), self.case.has_failing_node, "{page}");
+        let failures = self.case.counts()[1] + usize::from(self.case.has_failing_node);
+        let list = web::page(&server, "");
+        assert!(
+            failures == 0 || list.contains(&format!("class=\"number failed\">{failures}<")),
+            "{list}"
+        );
         self.check_report("the served report", &web::page(&server, &format!("runs/{run}/report")));
         let log = web::page(&server, &format!("runs/{run}/log"));
         assert_shows("the served log", &log, &[&self.markers.messages, &self.markers.details]);

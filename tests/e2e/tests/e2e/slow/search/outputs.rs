@@ -1,9 +1,9 @@
-//! Every output of a run has its messages, stacks, report entries, and causes, and the same counts.
+//! Every output of a run has its messages, stacks, report entries, and causes, and the same state and counts.
 
 use fastrand::Rng;
 use multibeam_e2e::search_side_by_side;
 
-use crate::support::markers::{Case, Ending};
+use crate::support::markers::{Case, Ending, RunEnd};
 
 const CASES: u64 = 12;
 
@@ -19,14 +19,17 @@ fn random_case(rng: &mut Rng) -> Case {
     // A terminal shows ten groups in full.
     let specs =
         (0..rng.u8(1..9)).map(|_| (rng.choice(names).unwrap(), rng.choice(endings).unwrap()));
-    let (specs, is_stopped) = (Vec::from_iter(specs), rng.u8(..3) == 0);
+    let specs: Vec<_> = specs.collect();
+    let end =
+        rng.choice([RunEnd::Finished, RunEnd::Finished, RunEnd::Stopped, RunEnd::Died]).unwrap();
+    let is_finished = end == RunEnd::Finished;
     // A stop could come before the second cluster has tried a spec that the first one skipped.
-    let may_have_two_clusters = !is_stopped || specs.iter().all(|(_, ending)| *ending != Skip);
+    let may_have_two_clusters = is_finished || specs.iter().all(|(_, ending)| *ending != Skip);
     Case {
         specs,
-        has_failing_node: !is_stopped && rng.bool(),
-        is_stopped,
+        has_failing_node: is_finished && rng.bool(),
+        end,
         clusters: if rng.bool() && may_have_two_clusters { &["a", "b"] } else { &["a"] },
-        is_on_services: rng.u8(..3) == 0,
+        is_on_services: end != RunEnd::Died && rng.u8(..3) == 0,
     }
 }
