@@ -54,7 +54,7 @@ mod tests {
             (socket, vec![socket]),
             ("[sig-cli] get -o wide", vec![short]),
             ("0 --PORT", vec![port]),
-            ("proxy - -port", vec![socket]),
+            ("proxy - -with", vec![socket]),
             ("-cli", vec![]),
         ] {
             let found: Vec<_> = [port, socket, short]

@@ -253,10 +253,12 @@ impl RunResults {
     /// # Errors
     /// If that file is damaged, cannot be read, or is missing although the run's checksums list it.
     pub fn find(directory: &Path) -> Result<Option<Self>, ReadError> {
-        if has_results(directory) {
-            Self::in_directory(directory.to_owned()).map(Some)
-        } else {
+        // A directory that cannot be searched may have results.
+        let is_absent = matches!(directory.join(RUN_JSON).try_exists(), Ok(false));
+        if is_absent && !checksums_list_run_json(directory) {
             Ok(None)
+        } else {
+            Self::in_directory(directory.to_owned()).map(Some)
         }
     }
 

@@ -112,7 +112,7 @@ fn the_plain_view_prints_each_important_event() {
 [   40.0s] v1.36 / cilium  the session on a was lost
 [   41.0s] warning: disk nearly full
              see df
-[ 1m15.0s] v1.36 / cilium  incomplete: 13 of 40 specs, 12 passed, 1 failed
+[ 1m15.0s] v1.36 / cilium  incomplete: 13 of 40 specs, 12 passed, 1 failed, 1 suite node failed
              the run was cancelled
 "
     );

@@ -352,7 +352,7 @@ fn a_large_run_gives_a_small_page() {
     let page = large_report(300);
     assert!(page.len() < 5_000_000, "{}", page.len());
     // Every failure has a part of its log.
-    assert_eq!(page.matches(" left out; `multibeam logs` prints more]").count(), 1800);
+    assert_eq!(page.matches(" left out; all of it is in ").count(), 1800);
 }
 
 #[test]

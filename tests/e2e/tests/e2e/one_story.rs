@@ -21,7 +21,7 @@ fn a_suite_node_that_fails_in_two_processes_counts_once_and_has_its_output() {
         it("reads", &[]),
         it("writes", &[]),
     ]);
-    let summary = suite.output(RUN, 1);
+    let summary = suite.output(RUN, 2);
     assert!(summary.contains("1 suite node failed"), "{summary}");
 
     let server = start_web(&suite);
@@ -141,7 +141,7 @@ fn a_damaged_file_of_a_run_is_an_error_everywhere() {
         suite.output(RUN, 0);
         let (results, run) = (suite.results(), suite.results().run());
         // With its ledger, the run's files could be written again.
-        std::fs::remove_dir_all(results.path().join("ledger")).unwrap();
+        std::fs::remove_dir_all(results.path().join(".multibeam/ledger")).unwrap();
         std::fs::write(results.path().join(file), "{\"half").unwrap();
         for command in ["status", "results", "verify", "report -o page.html", "logs"] {
             let output = suite.start(&format!("{command} {}", results.path().display())).wait();
