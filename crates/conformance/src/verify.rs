@@ -243,7 +243,7 @@ impl VerificationReport {
     /// Records a violation that the caller detected by other means than reading the files, and updates the verdict. The
     /// violation is ignored if the rule already has findings.
     pub fn add_violation(&mut self, rule: Rule, message: String) {
-        let status = Status::Broken(vec![Finding { file: None, line: None, message }]);
+        let status = Status::Broken(vec![Finding { file: None, line: None, message, test: None }]);
         let is_rule_without_findings =
             |outcome: &&mut Outcome| outcome.rule == rule && outcome.findings().is_empty();
         if let Some(outcome) = self.outcomes.iter_mut().find(is_rule_without_findings) {

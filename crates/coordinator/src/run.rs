@@ -294,7 +294,7 @@ impl ActiveRun {
         };
         this.publish(started);
         if let Some(message) = warning {
-            this.publish(EventKind::Warning { message });
+            this.publish(EventKind::warning(message));
         }
         this
     }

@@ -137,7 +137,8 @@ impl GinkgoCliContext<'_> {
         record.add_run(&outcome, has_passed)?;
         // A suite that never started has no report, and its cause says more than that error.
         if let Some(TargetJson { specs: None, cause, .. }) = outcome.summary.targets.first() {
-            let cause = cause.as_deref().unwrap_or("the run was interrupted");
+            let cause =
+                cause.as_ref().map_or("the run was interrupted".to_owned(), ToString::to_string);
             return Err(Error::new(ErrorKind::Environment, format!("no spec has run: {cause}")));
         }
         suite_outcome.map(|suite_outcome| {
@@ -148,7 +149,7 @@ impl GinkgoCliContext<'_> {
     /// Prints a warning for an event that Ginkgo's console cannot show.
     fn warn_about_event(&self, event: &EventKind) {
         match event {
-            EventKind::Warning { message } => self.notices.warn(message),
+            EventKind::Warning { message, .. } => self.notices.warn(message),
             EventKind::AttemptLost { spec, cause, given_up: false, .. }
                 if !spec.is_empty() && !self.is_interrupted() =>
             {

@@ -3,6 +3,7 @@
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::argv::quote_meta;
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
+use multibeam_model::secrets::redact_arguments;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_reader::{TargetRun, Test, TestRole};
 use multibeam_run_format::{RunJson, TargetJson};
@@ -38,7 +39,8 @@ pub fn plain_command(
         return None;
     }
     let description = &results.suites.first()?.suite_description;
-    let mut arguments = target.suite.as_ref()?.arguments.clone();
+    // Releases before 0.3 have stored secrets among the arguments.
+    let mut arguments = redact_arguments(&target.suite.as_ref()?.arguments);
     take_flag_values(&mut arguments, &REPLACED_FLAGS);
     // Escapes keep the pattern on one line, and free of characters that outputs replace.
     let mut focus = "^".to_owned();

@@ -41,6 +41,8 @@ pub enum ImageError {
         registry: String,
         /// The cause.
         why: String,
+        /// Whether it answers, but no secure connection comes about. The network is not at fault then.
+        is_tls_failure: bool,
     },
     /// The registry requires credentials, or rejects the given ones.
     #[error(

@@ -212,10 +212,12 @@ impl Registry {
         let login_note = self.session.missing_login_note(image.repository());
         let (registry, image) = (self.session.host.clone(), image.whole());
         match kind {
-            FailureKind::Unreachable
-            | FailureKind::Timeout
-            | FailureKind::Untrusted
-            | FailureKind::NoTls => ImageError::Unreachable { registry, why },
+            FailureKind::Unreachable | FailureKind::Timeout => {
+                ImageError::Unreachable { registry, why, is_tls_failure: false }
+            }
+            FailureKind::Untrusted | FailureKind::NoTls => {
+                ImageError::Unreachable { registry, why, is_tls_failure: true }
+            }
             FailureKind::Unauthorized => {
                 ImageError::Refused { registry, image, login: format!("{login_note}: {why}") }
             }

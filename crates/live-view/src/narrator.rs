@@ -74,7 +74,7 @@ impl Narrator {
             EventKind::WorkerLeft { worker, .. } => {
                 self.joined.remove(worker);
             }
-            EventKind::Warning { message } => {
+            EventKind::Warning { message, .. } => {
                 self.warnings.insert(message.clone());
             }
             _ => {}
@@ -106,7 +106,7 @@ impl Narrator {
         unseen.retain(|message| status.verdict.is_none() && self.warnings.insert(message.clone()));
         unseen
             .into_iter()
-            .filter_map(|message| self.note(status, &EventKind::Warning { message }))
+            .filter_map(|message| self.note(status, &EventKind::warning(message)))
             .collect()
     }
 
@@ -243,7 +243,9 @@ impl Narrator {
                 routine_note(&status.target_name(wait.attempt.target), text)
                     .with_details(&wait.note)
             }
-            EventKind::SuiteNodeDone { session, node, state, message } if state.is_failure() => {
+            EventKind::SuiteNodeDone { session, node, state, message, .. }
+                if state.is_failure() =>
+            {
                 let (target, cluster) = session_names(session).unwrap_or_else(fallback_names);
                 important_note(Role::Bad, &target, format!("{state}: {node} ({cluster})"))
                     .with_details(message)
@@ -287,7 +289,7 @@ impl Narrator {
                 "",
                 "the run is being stopped by force: running specs are killed".to_owned(),
             ),
-            EventKind::Warning { message } => {
+            EventKind::Warning { message, .. } => {
                 important_note(Role::Warn, "", "warning".to_owned()).with_message(message)
             }
             EventKind::TargetEnded { target, verdict, cause } => {

@@ -32,6 +32,9 @@ pub struct Failure {
     pub attempt: Option<AttemptId>,
     /// The spec's full text, or the suite node's name.
     pub spec: String,
+    /// The own text of a suite node, which only reporting nodes have.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub node_text: String,
     /// The spec's state.
     pub state: SpecState,
     /// Where the spec ran.

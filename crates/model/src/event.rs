@@ -13,6 +13,7 @@ use crate::ids::{AttemptId, ClusterId, ProcessId, RunId, SessionId, TargetId};
 use crate::outcome::{LossCause, NotRunCause, ProcessEnd, SpecState, Verdict};
 use crate::plan::InitialForecast;
 use crate::remark::SpecWait;
+use crate::status::WorkerWait;
 use crate::time::Timestamp;
 
 /// The version of the event format. It is in the first line of every stream.
@@ -252,6 +253,9 @@ pub enum EventKind {
         session: SessionId,
         /// Ginkgo's name of the node.
         node: String,
+        /// Its own text, which only reporting nodes have.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        text: String,
         /// The suite node's state.
         state: SpecState,
         /// The failure's first lines.
@@ -305,6 +309,9 @@ pub enum EventKind {
     Warning {
         /// The text.
         message: String,
+        /// The wait for workers that it is about, if any. It replaces an earlier one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        worker_wait: Option<WorkerWait>,
     },
     /// A secret of an inherited variable was redacted from a suite's output. Sent once for each variable.
     VariableRedacted {
@@ -350,6 +357,13 @@ pub struct Work {
     pub parallel: Duration,
     /// The total for specs that must run alone on their cluster.
     pub serial: Duration,
+}
+
+impl EventKind {
+    /// A warning that only people read.
+    pub fn warning(message: impl Into<String>) -> Self {
+        Self::Warning { message: message.into(), worker_wait: None }
+    }
 }
 
 impl Work {

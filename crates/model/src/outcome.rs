@@ -1,7 +1,5 @@
 //! The possible outcomes of specs, suite processes, targets, and runs.
 
-mod stored;
-
 use std::fmt;
 
 use serde::{Deserialize, Serialize};

@@ -40,6 +40,8 @@ pub enum ProcessEvent {
     SuiteNodeDone {
         /// Ginkgo's name of the suite node, such as `SynchronizedBeforeSuite`.
         node: String,
+        /// Its own text, which only reporting nodes have.
+        text: String,
         /// The suite node's state.
         state: SpecState,
         /// The failure's first lines; empty if it did not fail.

@@ -3,7 +3,7 @@
 //! A session is one Ginkgo run on one cluster. An attempt is one execution of a spec or Ordered container.
 
 mod apply;
-mod missing_workers;
+mod worker_wait;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,8 +18,7 @@ use crate::plan::InitialForecast;
 use crate::remark::SpecWait;
 use crate::time::Timestamp;
 
-pub use apply::clusters_with_workers_warning;
-pub use apply::missing_workers_warning;
+pub use worker_wait::WorkerWait;
 
 /// A run at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -53,6 +52,9 @@ pub struct RunStatus {
     pub verdict: Option<Verdict>,
     /// Warnings so far.
     pub warnings: Vec<String>,
+    /// The wait for workers that some of the warnings are about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worker_wait: Option<WorkerWait>,
     /// The inherited variables whose secrets were redacted from a suite's output.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub redacted_variables: BTreeSet<String>,

@@ -254,7 +254,9 @@ impl RunResults {
     /// If that file is damaged, cannot be read, or is missing although the run's checksums list it.
     pub fn find(directory: &Path) -> Result<Option<Self>, ReadError> {
         // A directory that cannot be searched may have results.
-        let is_absent = matches!(directory.join(RUN_JSON).try_exists(), Ok(false));
+        let is_absent = fs::metadata(directory.join(RUN_JSON)).is_err_and(|error| {
+            matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
+        });
         if is_absent && !checksums_list_run_json(directory) {
             Ok(None)
         } else {

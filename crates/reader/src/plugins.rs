@@ -4,6 +4,7 @@
 mod tree;
 
 use crate::attempt::AttemptFailure;
+use multibeam_run_format::summary::HaltCause;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fs::{self, File};
@@ -245,7 +246,7 @@ pub(crate) fn add_to_summary(
     target: &mut TargetJson,
     directory: &Path,
 ) -> Vec<PluginJson> {
-    let mut causes = Vec::from_iter(target.cause.take());
+    let mut causes = Vec::new();
     let records = read_plugin_records(directory).unwrap_or_else(|_| {
         causes.push(format!("the {PLUGIN_JSON} of a plugin cannot be read"));
         target.verdict = worst_verdict([target.verdict, Some(Verdict::Incomplete)]);
@@ -276,6 +277,11 @@ pub(crate) fn add_to_summary(
             cause: None,
         }));
     }
-    target.cause = (!causes.is_empty()).then(|| causes.join("; "));
+    for further in causes {
+        target.cause = Some(match target.cause.take() {
+            Some(cause) => cause.and(&further),
+            None => HaltCause::described(further),
+        });
+    }
     records
 }

@@ -2,7 +2,7 @@
 
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::Timestamp;
-use multibeam_model::outcome::{NotRunCause, Verdict};
+use multibeam_model::outcome::Verdict;
 use multibeam_run_format::plugins::worst_verdict;
 use multibeam_run_format::run_json::timestamp_from_go;
 use multibeam_run_format::summary::{HaltCause, RunState, Summary, TargetSummary};
@@ -47,7 +47,7 @@ fn target_summary(target: &TargetRun) -> TargetSummary {
         TargetRunStatus::Passed | TargetRunStatus::NoFailure => Some(Verdict::Passed),
         TargetRunStatus::Failed => Some(Verdict::Failed),
         TargetRunStatus::Incomplete(reason) => {
-            cause = Some(HaltCause::Other(NotRunCause::Refused(reason.to_string())));
+            cause = Some(HaltCause::described(reason.to_string()));
             Some(Verdict::Incomplete)
         }
     };

@@ -243,8 +243,11 @@ fn target_problems(run: &RunJson, target: &TargetJson, triage: &Triage) -> Vec<P
     if target.verdict != Some(Verdict::Passed) {
         let has_no_visible_cause =
             problems.is_empty() && target.failures.is_empty() && !is_covered_by_triage;
-        let cause = target.cause.as_deref().or(has_no_visible_cause.then_some("no spec says why"));
-        problems.extend(cause.map(|cause| problem(ProblemKind::Suite).with_subject(cause)));
+        if let Some(cause) = &target.cause {
+            problems.push(problem(ProblemKind::Suite).with_subject(cause.to_string()));
+        } else if has_no_visible_cause {
+            problems.push(problem(ProblemKind::Suite).with_subject("no spec says why"));
+        }
     }
     let known = triage.known_failures.iter().flat_map(|known| &known.matched);
     let known_failures: BTreeSet<_> = known

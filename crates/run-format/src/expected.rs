@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::context::SHARD_LABEL;
 use crate::run_json::{RunJson, TargetJson};
+use crate::summary::HaltCause;
 
 /// The file's name in a run's directory. Reruns, and runs before Multibeam 0.6, do not have the file.
 pub const EXPECTED_JSON: &str = "expected.json";
@@ -109,7 +110,7 @@ impl ExpectedResults {
             name: name.clone(),
             labels: target.labels.clone(),
             verdict,
-            cause: Some(cause.to_owned()),
+            cause: Some(HaltCause::described(cause)),
             ..TargetJson::default()
         });
         let name = self.run_name().cloned().unwrap_or_default();

@@ -23,6 +23,7 @@ pub mod problem;
 mod remark;
 pub mod required_tests;
 pub mod run_json;
+mod sentences;
 pub mod status;
 pub mod stored;
 pub mod summary;

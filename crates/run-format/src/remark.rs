@@ -7,13 +7,12 @@ use multibeam_model::outcome::Verdict;
 use serde::{Deserialize, Serialize};
 
 use crate::run_json::{RunJson, TargetJson};
-use crate::stored;
 
-/// A reason why results cannot be certified, or a note for a reviewer. It is stored as the sentence that it displays.
+/// A reason why results cannot be certified, or a note for a reviewer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "String", into = "String")]
 pub struct Remark {
     /// The name of the target that the remark is about; `None` if it is about the whole run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
     /// What the remark says.
     pub kind: RemarkKind,
@@ -22,7 +21,8 @@ pub struct Remark {
 }
 
 /// What a [`Remark`] says, where an answer depends on it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum RemarkKind {
     /// The run has no `--mode`, and did not request certification.
     NotRequested,
@@ -36,7 +36,10 @@ pub enum RemarkKind {
     Shard,
     /// The target's release has no known list of required tests.
     RequiredTestsUnknown,
-    /// Something that only people read.
+    /// The run is incomplete for a reason that none of its targets shows, such as a target that a merge lacks.
+    Incomplete,
+    /// Something that only people read, or that a later release has added.
+    #[serde(other)]
     Other,
 }
 
@@ -52,12 +55,12 @@ impl Remark {
 
     /// See [`RemarkKind::NotRequested`].
     pub fn not_requested() -> Self {
-        Self::of_kind(RemarkKind::NotRequested, format!("it {}", stored::NOT_REQUESTED))
+        Self::of_kind(RemarkKind::NotRequested, "it does not ask for a certified run")
     }
 
     /// See [`RemarkKind::OnlyPlugins`].
     pub fn only_plugins() -> Self {
-        Self::of_kind(RemarkKind::OnlyPlugins, stored::ONLY_PLUGINS)
+        Self::of_kind(RemarkKind::OnlyPlugins, "only plugins ran")
     }
 
     /// See [`RemarkKind::IdleWaits`].
@@ -74,13 +77,20 @@ impl Remark {
     /// See [`RemarkKind::Shard`].
     pub fn shard(shard: impl fmt::Display) -> Self {
         let hint = "`multibeam merge` makes one run of all shards";
-        Self::of_kind(RemarkKind::Shard, format!("{} {shard} (hint: {hint})", stored::SHARD))
+        Self::of_kind(RemarkKind::Shard, format!("it is only shard {shard} (hint: {hint})"))
     }
 
     /// See [`RemarkKind::RequiredTestsUnknown`].
     pub fn required_tests_unknown(hint: &str) -> Self {
-        let text = format!("{} (hint: {hint})", stored::REQUIRED_TESTS_UNKNOWN);
+        let text = format!(
+            "the required tests of its release are not known, so its suite's own list counts (hint: {hint})"
+        );
         Self::of_kind(RemarkKind::RequiredTestsUnknown, text)
+    }
+
+    /// See [`RemarkKind::Incomplete`].
+    pub fn incomplete(text: impl Into<String>) -> Self {
+        Self::of_kind(RemarkKind::Incomplete, text)
     }
 
     /// Makes this a remark about the target with this name.
@@ -99,12 +109,6 @@ impl fmt::Display for Remark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.target.iter().try_for_each(|target| write!(f, "{target}: "))?;
         f.write_str(&self.text)
-    }
-}
-
-impl From<Remark> for String {
-    fn from(remark: Remark) -> Self {
-        remark.to_string()
     }
 }
 
@@ -171,42 +175,9 @@ impl RunJson {
         run
     }
 
-    /// The problems of a merge that concern none of its targets, such as a missing one. They are the remarks that are
-    /// both a note and an obstacle.
-    pub fn merge_problems(&self) -> impl Iterator<Item = &Remark> {
+    /// Why the run is incomplete, where none of its targets shows that.
+    pub fn own_problems(&self) -> impl Iterator<Item = &Remark> {
         let is_incomplete = self.verdict >= Some(Verdict::Incomplete);
-        self.notes.iter().filter(move |note| is_incomplete && self.not_certifiable.contains(note))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn remarks_keep_their_kind_and_target_when_stored() {
-        let remarks = [
-            Remark::not_requested(),
-            Remark::only_plugins(),
-            Remark::idle_waits(),
-            Remark::not_passed(None),
-            Remark::not_passed(Some(Verdict::Failed)),
-            Remark::not_passed(Some(Verdict::Incomplete)),
-            Remark::not_passed(Some(Verdict::Environment)),
-            Remark::shard("2/4"),
-            Remark::required_tests_unknown("pass a list"),
-            Remark::new("expected 3 targets, found 2: a and b"),
-        ];
-        let names = ["a", "a: b"];
-        let mut run = RunJson::new("r".to_owned(), Default::default());
-        for name in names {
-            run.targets.push(TargetJson { name: name.to_owned(), ..TargetJson::default() });
-            run.not_certifiable.extend(remarks.clone().map(|remark| remark.about(name)));
-        }
-        run.notes.extend(remarks);
-        let json = serde_json::to_value(&run).unwrap();
-        assert_eq!(json["notCertifiable"][14], "a: b: failed");
-        assert_eq!(json["notes"][0], "it does not ask for a certified run");
-        assert_eq!(serde_json::from_value::<RunJson>(json).unwrap(), run);
+        self.notes.iter().filter(move |note| is_incomplete && note.kind == RemarkKind::Incomplete)
     }
 }

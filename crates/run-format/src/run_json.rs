@@ -16,7 +16,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::layout::is_single_path_component;
 use crate::remark::Remark;
+use crate::sentences::TypedKeys;
 use crate::stored::is_forced_stop;
+use crate::summary::HaltCause;
 
 /// The `cause` of a target whose run was stopped.
 pub(crate) const STOPPED_CAUSE: &str = "the run was stopped";
@@ -46,9 +48,10 @@ pub struct RunJson {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<RunMode>,
     /// Why the results cannot be used for certification; empty when they can.
+    #[serde(with = "crate::sentences::remarks")]
     pub not_certifiable: Vec<Remark>,
     /// Notes for a reviewer. They do not prevent certification.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "crate::sentences::remarks")]
     pub notes: Vec<Remark>,
     /// When the run was created.
     pub started: GoTime,
@@ -69,6 +72,7 @@ pub struct RunJson {
     /// Whether the run file asks for one JUnit file with all targets.
     pub matrix_junit: bool,
     /// The targets, in the run file's order.
+    #[serde(serialize_with = "crate::sentences::write_targets")]
     pub targets: Vec<TargetJson>,
     /// The objects that were deleted from clusters.
     pub cleaned: Vec<CleanedJson>,
@@ -89,7 +93,8 @@ pub struct TargetJson {
     /// The target's verdict.
     pub verdict: Option<Verdict>,
     /// Why specs were not run, if any were not.
-    pub cause: Option<String>,
+    #[serde(default, with = "crate::sentences::cause")]
+    pub cause: Option<HaltCause>,
     /// When the target started.
     pub started: Option<GoTime>,
     /// When the target ended.
@@ -351,7 +356,7 @@ impl RunJson {
         struct FormatHeader {
             format: u32,
         }
-        let summary: Self = serde_json::from_slice(bytes).map_err(|error| {
+        let mut summary: Self = serde_json::from_slice(bytes).map_err(|error| {
             // A different format version may have different keys. If that is why parsing failed, report the version
             // instead of the JSON error.
             match serde_json::from_slice(bytes) {
@@ -364,6 +369,7 @@ impl RunJson {
         if summary.format != RUN_JSON_FORMAT {
             return Err(RunJsonError::Format { found: summary.format });
         }
+        serde_json::from_slice::<TypedKeys>(bytes)?.apply(&mut summary);
         match summary.targets.iter().find(|target| !is_single_path_component(&target.dir)) {
             Some(target) => Err(RunJsonError::Directory { dir: target.dir.clone() }),
             None => Ok(summary),
@@ -378,7 +384,7 @@ impl RunJson {
         }
         for target in self.targets.iter_mut().filter(|target| target.verdict.is_none()) {
             target.verdict = Some(Verdict::Incomplete);
-            target.cause = Some(STOPPED_CAUSE.to_owned());
+            target.cause = Some(HaltCause::Stopped);
         }
         self.verdict = self.targets.iter().filter_map(|target| target.verdict).max();
         self.resumable = true;

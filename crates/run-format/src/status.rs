@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use multibeam_model::ClusterId;
-use multibeam_model::outcome::NotRunCause;
+
 use multibeam_model::plan::InitialForecast;
 use multibeam_model::status::{Failure, RefusedWorker, RunStatus, TargetStatus};
 
 use crate::run_json::{ForecastJson, RunJson, TargetJson, timestamp_from_go};
-use crate::summary::{FailureEnding, HaltCause, RunState, Summary, TargetSummary};
+use crate::summary::{FailureEnding, FailureSubject, HaltCause, RunState, Summary, TargetSummary};
 
 /// A status without a coordinator lists no clusters, but its failures and refusals have the key.
 const UNKNOWN_CLUSTER: ClusterId = ClusterId(0);
@@ -60,6 +60,10 @@ fn target_status(target: &TargetSummary) -> TargetStatus {
         cluster: UNKNOWN_CLUSTER,
         message: failure.message.clone(),
         lost: failure.ending == FailureEnding::Lost,
+        node_text: match &failure.subject {
+            FailureSubject::SuiteNode(text) => text.clone(),
+            FailureSubject::Spec | FailureSubject::Process => String::new(),
+        },
     });
     let refused = target.refusals.iter().map(|refusal| RefusedWorker {
         worker: refusal.worker.clone(),
@@ -73,10 +77,7 @@ fn target_status(target: &TargetSummary) -> TargetStatus {
         failures: failures.collect(),
         refused: refused.collect(),
         verdict: target.verdict,
-        cause: target.cause.clone().map(|cause| match cause {
-            HaltCause::Stopped => NotRunCause::Cancelled,
-            HaltCause::Other(cause) => cause,
-        }),
+        cause: target.cause.clone().map(HaltCause::into_reported),
         ..TargetStatus::default()
     }
 }
@@ -196,6 +197,7 @@ mod tests {
             cluster: ClusterId(0),
             message: message.to_owned(),
             lost: false,
+            node_text: String::new(),
         };
         let attempt = AttemptId { target: TargetId(0), group: GroupId(0), number: 1 };
         let watched = RunStatus {
@@ -219,7 +221,7 @@ mod tests {
         let target = &end.targets[0];
         assert_eq!((target.selected, target.done), (3, 2), "one was not run");
         assert_eq!(target.states[&SpecState::Interrupted], 1);
-        assert_eq!(target.cause, Some(NotRunCause::Aborted));
+        assert_eq!(target.cause, Some(multibeam_model::outcome::NotRunCause::Aborted));
         let failures =
             target.failures.iter().map(|failure| (failure.spec.as_str(), failure.message.as_str()));
         assert_eq!(

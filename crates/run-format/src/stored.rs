@@ -1,73 +1,82 @@
-//! Reads facts that `run.json` and `triage.json` store only as sentences. These sentences must not change.
+//! Reads facts that `run.json` and `triage.json` of earlier releases store only as sentences. The sentences here are
+//! those that were stored, so they must not change.
 
 use std::collections::BTreeSet;
 
-use multibeam_model::idle_waits;
 use multibeam_model::outcome::{NotRunCause, Verdict};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::problem::{Problem, ProblemKind};
 use crate::remark::{Remark, RemarkKind};
-use crate::run_json::{RunJson, STOPPED_CAUSE};
+use crate::run_json::RunJson;
+use crate::summary::HaltCause;
 use crate::triage::KnownFailureComparison;
 
-// The words by which each `RemarkKind` is recognized. Releases have differed in the words around them.
-pub(crate) const NOT_REQUESTED: &str = "does not ask for a certified run";
-pub(crate) const ONLY_PLUGINS: &str = "only plugins ran";
-pub(crate) const SHARD: &str = "it is only shard";
-pub(crate) const REQUIRED_TESTS_UNKNOWN: &str =
-    "the required tests of its release are not known, so its suite's own list counts";
-
-/// Reads a sentence that does not start with the name of a target.
-impl From<String> for Remark {
-    fn from(text: String) -> Self {
-        let verdicts = [Verdict::Failed, Verdict::Incomplete, Verdict::Environment].map(Some);
-        let is_verdict = |verdict| Self::not_passed(verdict).text == text;
-        let kind = match text.as_str() {
-            ONLY_PLUGINS => RemarkKind::OnlyPlugins,
-            text if text.contains(NOT_REQUESTED) => RemarkKind::NotRequested,
-            text if text.ends_with(idle_waits::NOT_CERTIFIABLE) => RemarkKind::IdleWaits,
-            text if text.starts_with(SHARD) => RemarkKind::Shard,
-            text if text.starts_with(REQUIRED_TESTS_UNKNOWN) => RemarkKind::RequiredTestsUnknown,
-            _ if is_verdict(None) || verdicts.into_iter().any(is_verdict) => RemarkKind::NotPassed,
-            _ => RemarkKind::Other,
-        };
-        Self { target: None, kind, text }
+/// Finds the kind and the target of each remark of a run, whose `text` is the stored sentence.
+pub(crate) fn parse_remarks(run: &mut RunJson) {
+    let names: BTreeSet<&str> = run.targets.iter().map(|target| target.name.as_str()).collect();
+    for remark in run.not_certifiable.iter_mut().chain(&mut run.notes) {
+        let line = &remark.text;
+        let name_end = line.rmatch_indices(": ").find(|(at, _)| names.contains(&line[..*at]));
+        if let Some((at, _)) = name_end {
+            *remark = Remark::new(&line[at + 2..]).about(&line[..at]);
+        }
+        remark.kind = remark_kind(&remark.text);
     }
-}
-
-/// Also finds the target of each remark, whose name is stored in front of the sentence.
-impl<'de> Deserialize<'de> for RunJson {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let mut run = Self::deserialize(deserializer)?;
-        let names = BTreeSet::from_iter(run.targets.iter().map(|target| target.name.as_str()));
-        for remark in run.not_certifiable.iter_mut().chain(&mut run.notes) {
-            let line = &remark.text;
-            if let Some((at, _)) =
-                line.rmatch_indices(": ").find(|(at, _)| names.contains(&line[..*at]))
-            {
-                *remark = Remark::from(line[at + 2..].to_owned()).about(&line[..at]);
+    // Why a run is incomplete was stored both as a note and as an obstacle.
+    if run.verdict >= Some(Verdict::Incomplete) {
+        for note in run.notes.iter_mut().filter(|note| note.kind == RemarkKind::Other) {
+            if let Some(obstacle) = run.not_certifiable.iter_mut().find(|other| *other == note) {
+                obstacle.kind = RemarkKind::Incomplete;
+                note.kind = RemarkKind::Incomplete;
             }
         }
-        Ok(run)
     }
 }
 
-impl Serialize for RunJson {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Self::serialize(self, serializer)
+/// Releases have differed in the words around these.
+fn remark_kind(text: &str) -> RemarkKind {
+    match text {
+        "only plugins ran" => RemarkKind::OnlyPlugins,
+        "has not ended" | "failed" | "incomplete" | "incomplete (environment)" => {
+            RemarkKind::NotPassed
+        }
+        text if text.contains("does not ask for a certified run") => RemarkKind::NotRequested,
+        text if text.ends_with("it skips idle waits with placeholder pods") => {
+            RemarkKind::IdleWaits
+        }
+        text if text.starts_with("it is only shard") => RemarkKind::Shard,
+        text if text.starts_with("the required tests of its release are not known") => {
+            RemarkKind::RequiredTestsUnknown
+        }
+        _ => RemarkKind::Other,
     }
 }
 
-/// Parses a target's `cause` into a [`NotRunCause`], which does not distinguish a stop from a cancellation.
-pub(crate) fn parse_cause(text: &str) -> NotRunCause {
-    if text == STOPPED_CAUSE { NotRunCause::Cancelled } else { NotRunCause::of_text(text) }
+/// Parses a target's `cause`.
+pub(crate) fn parse_cause(text: &str) -> HaltCause {
+    if let Some(detail) = text.strip_prefix("the before-suite failed: ") {
+        return HaltCause::Other(NotRunCause::BeforeSuiteFailed(detail.to_owned()));
+    }
+    if let Some(detail) = text.strip_prefix("no usable cluster: ") {
+        return HaltCause::Other(NotRunCause::NoCluster(detail.to_owned()));
+    }
+    match text {
+        "the run was stopped" => HaltCause::Stopped,
+        "the run was cancelled" => HaltCause::Other(NotRunCause::Cancelled),
+        "a spec failed and failFast is set" => HaltCause::Other(NotRunCause::FailFast),
+        "the suite aborted itself" => HaltCause::Other(NotRunCause::Aborted),
+        text => HaltCause::described(text),
+    }
 }
 
-/// Whether the `cause` of a target in a run that version 0.7 or older has merged says that one of its CI jobs was
-/// stopped. Later versions give such a target no end time.
-pub(crate) fn mentions_stop(cause: &str) -> bool {
-    cause.contains("the run was stopped")
+/// Whether the cause of a target is a stop. Version 0.7 and older have merged that of a CI job into a sentence; later
+/// versions give such a target no end time.
+pub(crate) fn includes_stop(cause: &HaltCause) -> bool {
+    match cause {
+        HaltCause::Stopped => true,
+        HaltCause::Other(NotRunCause::Refused(text)) => text.contains("the run was stopped"),
+        HaltCause::Other(_) => false,
+    }
 }
 
 /// Whether a failure's `cause` is what version 0.7 or older wrote for a forced cancel. Later versions write no cause.

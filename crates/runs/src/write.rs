@@ -2,6 +2,7 @@
 //! and writes them itself.
 
 use crate::open::open_fetched;
+use multibeam_reader::own::read_triage;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -177,6 +178,8 @@ impl ResultsWriter<'_> {
             let open = |results| Ok(OwnRun::in_place(results)?);
             return self.add_derived_files(results, None, source_lock, open).await;
         }
+        // The ledger cannot restore this file, so its damage must show before anything is rewritten.
+        read_triage(source_lock.path())?;
         let ledger = OfflineLedger::open_with_lock(source_lock, self.notices).await?;
         let write_outcome = async {
             let destination_lock = match destination {

@@ -109,6 +109,14 @@ impl WebDataSource {
             let tests = past::fetch_run(client, scratch.path()).await?.0;
             return Ok((open_run(access, Depth::Full, &self.notices).await?.summary, tests));
         }
+        if let RunAccess::Idle(directory) = &access
+            && has_died(directory)
+        {
+            let scratch = private_temp_dir(&cache::directory(&self.notices))?;
+            let own = generate_into(directory, scratch.path(), &self.notices).await?;
+            let tests = tokio::task::block_in_place(|| own.files.read());
+            return Ok((open_run(access, Depth::Full, &self.notices).await?.summary, tests));
+        }
         let opened = open_run(access, Depth::Glance, &self.notices).await?;
         let tests = tokio::task::block_in_place(|| opened.own.map(|own| own.files.read()));
         Ok((opened.summary, tests.unwrap_or_default()))
@@ -147,10 +155,7 @@ impl WebDataSource {
                 let temp_dir = private_temp_dir(&cache::directory(&self.notices))?;
                 render_report(&fetch_into(&client, temp_dir.path()).await?)
             }
-            // A run that died has only its ledger, or files from before a resume.
-            RunAccess::Idle(directory)
-                if determine_run_state(&directory, None) == RunState::Died =>
-            {
+            RunAccess::Idle(directory) if has_died(&directory) => {
                 let temp_dir = private_temp_dir(&cache::directory(&self.notices))?;
                 render_report(&generate_into(&directory, temp_dir.path(), &self.notices).await?)
             }
@@ -273,4 +278,9 @@ async fn read_log(
         tail.add(part.lines);
     }
     Ok(tail)
+}
+
+/// A run that died has only its ledger, or files from before a resume.
+fn has_died(directory: &RunDirectory) -> bool {
+    determine_run_state(directory, None) == RunState::Died && directory.ledger().is_dir()
 }

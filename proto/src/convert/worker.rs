@@ -192,9 +192,10 @@ impl From<ProcessEvent> for wire::ProcessNews {
                     message,
                 })
             }
-            ProcessEvent::SuiteNodeDone { node, state, message } => {
+            ProcessEvent::SuiteNodeDone { node, text, state, message } => {
                 Kind::SuiteNodeDone(wire::SuiteNodeDone {
                     node,
+                    text,
                     state: wire::SpecState::from(state).into(),
                     message,
                 })
@@ -242,6 +243,7 @@ impl FromWire<wire::ProcessNews> for ProcessEvent {
             }
             Kind::SuiteNodeDone(done) => Self::SuiteNodeDone {
                 node: done.node,
+                text: done.text,
                 state: shared::required_spec_state(done.state, &path.field("suite_node_done"))?,
                 message: done.message,
             },

@@ -278,6 +278,9 @@ pub struct SuiteNodeDone {
     /// The failure's first lines; empty when it did not fail.
     #[prost(string, tag = "3")]
     pub message: ::prost::alloc::string::String,
+    /// Its own text, which only reporting nodes have.
+    #[prost(string, tag = "4")]
+    pub text: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Sealed {

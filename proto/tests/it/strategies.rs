@@ -140,10 +140,8 @@ fn process_event() -> impl Strategy<Value = ProcessEvent> {
                 message,
             }
         ),
-        (text(), state(), text()).prop_map(|(node, state, message)| ProcessEvent::SuiteNodeDone {
-            node,
-            state,
-            message,
+        (text(), text(), state(), text()).prop_map(|(node, text, state, message)| {
+            ProcessEvent::SuiteNodeDone { node, text, state, message }
         }),
         (attempt(), any::<bool>())
             .prop_map(|(attempt, failed)| ProcessEvent::Sealed { attempt, failed }),

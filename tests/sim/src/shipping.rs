@@ -140,7 +140,7 @@ impl World {
                 self.send_event(
                     host,
                     process,
-                    ProcessEvent::SuiteNodeDone { node, state, message },
+                    ProcessEvent::SuiteNodeDone { node, text: String::new(), state, message },
                 );
                 self.ship(host, process, Shipment::Fact, Change::Fact { session, fact });
                 return;

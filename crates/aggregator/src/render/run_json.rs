@@ -1,5 +1,6 @@
 //! Builds `run.json`, a run's summary, from its record in the ledger.
 
+use multibeam_run_format::summary::HaltCause;
 use std::time::Duration;
 
 use multibeam_ginkgo::argv::flake_attempts;
@@ -47,7 +48,7 @@ pub(super) fn summarize_run(
     let mut not_certifiable = Vec::new();
     let mut notes = Vec::new();
     if let Some(warning) = run_spec.mode.as_ref().and_then(RunMode::warning) {
-        not_certifiable.push(Remark::from(warning));
+        not_certifiable.push(Remark::new(warning));
     } else if !run_spec.certified {
         not_certifiable.push(Remark::not_requested());
     }
@@ -188,7 +189,7 @@ fn summarize_target(
         labels: target.labels.clone(),
         clusters: target.clusters.iter().map(|&id| cluster_name(run_spec, ClusterId(id))).collect(),
         verdict: end.map(|end| end.verdict),
-        cause: end.and_then(|end| end.cause.as_ref()).map(ToString::to_string),
+        cause: end.and_then(|end| end.cause.clone()).map(HaltCause::Other),
         started: stored_catalog.map(|catalog| go_time(catalog.at)),
         ended: end.map(|end| go_time(end.at)),
         planned: None,

@@ -68,15 +68,14 @@ fn eventful_run() -> ScriptedRun {
     let node = "SynchronizedAfterSuite".to_owned();
     let (session, message) = (SessionId(1), "left over".to_owned());
     script.at(40.0).push_event(EventKind::SuiteNodeDone {
+        text: String::new(),
         session,
         node,
         state: SpecState::Failed,
         message,
     });
     script.push_event(EventKind::SessionClosed { session, lost: true });
-    script
-        .at(41.0)
-        .push_event(EventKind::Warning { message: "disk nearly full\nsee df".to_owned() });
+    script.at(41.0).push_event(EventKind::warning("disk nearly full\nsee df"));
     let target = TargetId(0);
     let cause = Some(NotRunCause::Cancelled);
     script.at(75.0).push_event(EventKind::TargetEnded {
@@ -224,9 +223,7 @@ fn the_summary_groups_failures_by_message() {
     let cause = Some(NotRunCause::NoCluster("c was not there".to_owned()));
     let verdict = Verdict::Environment;
     script.at(65.0).push_event(EventKind::TargetEnded { target: TargetId(2), verdict, cause });
-    script
-        .push_event(EventKind::Warning { message: "clock skew".to_owned() })
-        .push_event(EventKind::RunEnded { verdict });
+    script.push_event(EventKind::warning("clock skew")).push_event(EventKind::RunEnded { verdict });
     assert_eq!(
         summary(&script.status(), Style::PLAIN),
         "\

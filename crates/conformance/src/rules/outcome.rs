@@ -35,6 +35,9 @@ pub struct Finding {
     pub line: Option<u64>,
     /// A description of the violation.
     pub message: String,
+    /// The test that it is about, if the rule and that name say all.
+    #[serde(skip)]
+    pub test: Option<String>,
 }
 
 impl Outcome {
@@ -95,7 +98,18 @@ impl OutcomeSink {
 impl Finding {
     /// A finding that is not tied to a file.
     pub(super) fn general(message: impl Into<String>) -> Self {
-        Self { file: None, line: None, message: message.into() }
+        Self { file: None, line: None, message: message.into(), test: None }
+    }
+
+    /// A finding about a test in a file, whose `state` is what breaks the rule.
+    pub(super) fn of_test(
+        file: &str,
+        line: impl Into<Option<u64>>,
+        state: &str,
+        test: &str,
+    ) -> Self {
+        let finding = Self::at(file.to_owned(), line, format!("{state}: {test}"));
+        Self { test: Some(test.to_owned()), ..finding }
     }
 
     /// A finding in a file.
@@ -104,6 +118,6 @@ impl Finding {
         line: impl Into<Option<u64>>,
         message: impl Into<String>,
     ) -> Self {
-        Self { file: Some(file), line: line.into(), message: message.into() }
+        Self { file: Some(file), line: line.into(), message: message.into(), test: None }
     }
 }

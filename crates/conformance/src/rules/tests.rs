@@ -107,17 +107,16 @@ fn check_required_tests(context: &RuleContext<'_>, file: &str, sink: &mut Outcom
         let with_suffix: BTreeMap<&str, _> =
             with_suffix.filter(|(text, (name, _))| text != name).collect();
         for Test { text, .. } in std::iter::once(first).chain(missing) {
-            let (line, message) = match with_suffix.get(text.as_str()) {
+            findings.push(match with_suffix.get(text.as_str()) {
                 Some((name, cases)) => {
                     let suffix = name[text.len()..].trim();
                     let state = if cases.iter().any(|case| case.state.ran()) { "missing" } else { "skipped" };
                     let message =
                         format!("{state}: {text} (the bot does not recognise it with {suffix} after its name)");
-                    (cases.first().map(|case| case.line), message)
+                    Finding::at(file.to_owned(), cases.first().map(|case| case.line), message)
                 }
-                None => (None, format!("missing: {text}")),
-            };
-            findings.push(Finding::at(file.to_owned(), line, message));
+                None => Finding::of_test(file, None, "missing", text),
+            });
         }
     });
     sink.check(Rule::TestsSkipped, |findings| {
@@ -126,8 +125,7 @@ fn check_required_tests(context: &RuleContext<'_>, file: &str, sink: &mut Outcom
             if let Some(case) = cases.first()
                 && cases.iter().all(|case| !case.state.ran())
             {
-                let message = format!("skipped: {}", test.text);
-                findings.push(Finding::at(file.to_owned(), case.line, message));
+                findings.push(Finding::of_test(file, case.line, "skipped", &test.text));
             }
         }
     });
@@ -139,8 +137,7 @@ fn check_case_states(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
         let failed = junit.cases.iter().filter(|case| case.state.is_failure());
         for case in failed.filter(|case| case.is_conformance() == conformance) {
             let state_name = if case.state == CaseState::Error { "error" } else { "failed" };
-            let message = format!("{state_name}: {}", case.conformance_name());
-            findings.push(Finding::at(file.to_owned(), case.line, message));
+            findings.push(Finding::of_test(file, case.line, state_name, &case.conformance_name()));
         }
     };
     sink.check(Rule::TestsPassed, |findings| failed(findings, true));

@@ -382,7 +382,7 @@ async fn a_watcher_gets_all_events_that_precede_a_shutdown() {
     let (updates, ()) = tokio::join!(service.watch(request), subscribe);
     let mut updates = updates.unwrap().into_inner();
     let publish = || {
-        publisher.send(timestamped_event(EventKind::Warning { message: "m".to_owned() })).unwrap();
+        publisher.send(timestamped_event(EventKind::warning("m"))).unwrap();
     };
     publish();
     for _snapshot_and_event in 0..2 {

@@ -90,7 +90,7 @@ impl ActiveRun {
                     });
                 }
             }
-            ProcessEvent::SuiteNodeDone { node, state, message }
+            ProcessEvent::SuiteNodeDone { node, state, message, .. }
                 if state.is_failure() && self.scheduler.ignores_suite_node_failures(process) =>
             {
                 self.warn_once(format!(
@@ -100,10 +100,11 @@ impl ActiveRun {
                     message.lines().next().unwrap_or_default()
                 ));
             }
-            ProcessEvent::SuiteNodeDone { node, state, message } => {
+            ProcessEvent::SuiteNodeDone { node, text, state, message } => {
                 self.publish(EventKind::SuiteNodeDone {
                     session: process.session,
                     node: node.clone(),
+                    text: text.clone(),
                     state: *state,
                     message: message.clone(),
                 });

@@ -58,7 +58,7 @@ impl ActiveRun {
         if let Some(incident) = incident {
             self.record_incident(incident);
         }
-        self.publish(EventKind::Warning { message });
+        self.publish(EventKind::warning(message));
     }
 
     /// Adds an incident to the run's record in the ledger, on a best-effort basis.

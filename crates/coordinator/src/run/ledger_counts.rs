@@ -117,6 +117,7 @@ fn count_results(
             .get(&(Some(*attempt), text.as_str()))
             .map(|shown_message| (*shown_message).to_owned());
         Some(Failure {
+            node_text: String::new(),
             attempt: Some(*attempt),
             state,
             cluster: cluster(process),

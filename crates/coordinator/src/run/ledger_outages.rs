@@ -26,11 +26,11 @@ impl ActiveRun {
             // Watchers keep every warning, so they need to be told that it is outdated.
             let message = "the run no longer waits for the ledger".to_owned();
             tracing::info!(run = %self.id, "{message}");
-            let _ = self.events.send(timestamped_event(EventKind::Warning { message }));
+            let _ = self.events.send(timestamped_event(EventKind::warning(message)));
         }
         for message in current.into_iter().filter(|message| !previous.contains(message)) {
             tracing::warn!(run = %self.id, reason = message, "the run may have to wait");
-            self.publish(EventKind::Warning { message });
+            self.publish(EventKind::warning(message));
         }
     }
 }

@@ -141,7 +141,7 @@ impl ActiveRun {
         } else if is_new {
             let message =
                 format!("{text}; they share the specs, so each spec tests only one of the builds");
-            self.publish(EventKind::Warning { message });
+            self.publish(EventKind::warning(message));
         }
         Ok(())
     }
@@ -240,7 +240,7 @@ impl ActiveRun {
             format!("the suite of target {name} {setting}: this is set in its own code, not by an argument")
         });
         for message in warnings.collect::<Vec<_>>() {
-            self.publish(EventKind::Warning { message });
+            self.publish(EventKind::warning(message));
         }
     }
 
@@ -261,7 +261,7 @@ impl ActiveRun {
             let message = format!(
                 "[Disruptive] specs ({disruptive} selected) may run beside others, and make them fail (hint: `multibeam run` runs them alone)"
             );
-            self.publish(EventKind::Warning { message });
+            self.publish(EventKind::warning(message));
         }
     }
 
@@ -326,7 +326,7 @@ impl ActiveRun {
         if self.spec.certified {
             return Err(ClusterMismatch::Uncertifiable(text));
         }
-        self.publish(EventKind::Warning { message: text });
+        self.publish(EventKind::warning(text));
         Ok(())
     }
 

@@ -194,7 +194,7 @@ impl ActiveRun {
     fn warn_of_refusal(&mut self, subject: &str, target: TargetId, reason: &str) {
         let Some(target) = self.spec.targets.get(target.0 as usize) else { return };
         let message = format!("{subject} cannot serve target {}: {reason}", target.name);
-        self.publish(EventKind::Warning { message });
+        self.publish(EventKind::warning(message));
     }
 
     pub(super) fn refuse_target(&mut self, target: TargetId, reason: String, now: Moment) {

@@ -74,7 +74,7 @@ impl ActiveRun {
     /// Shows a warning, unless it was already shown.
     pub(crate) fn warn_once(&mut self, message: String) {
         if !self.status.warnings.contains(&message) {
-            self.publish(EventKind::Warning { message });
+            self.publish(EventKind::warning(message));
         }
     }
 

@@ -7,7 +7,7 @@ use multibeam_model::event::EventKind;
 use multibeam_model::link::{CoordinatorMessage, Hello};
 use multibeam_model::load::Load;
 use multibeam_model::remark::ClusterFinding;
-use multibeam_model::status::{clusters_with_workers_warning, missing_workers_warning};
+use multibeam_model::status::WorkerWait;
 use multibeam_model::{ClusterId, Moment, TargetId, WorkerId};
 use multibeam_sched::Input;
 
@@ -102,17 +102,31 @@ impl ActiveRun {
     pub(super) fn warn_of_missing_workers(&mut self) {
         let absent = self.clusters_without_workers();
         if !absent.is_empty() {
-            let message = missing_workers_warning(&absent);
-            tracing::warn!(run = %self.id, "{message}");
-            self.warn_once(message);
+            let wait = WorkerWait {
+                missing: absent.into_iter().map(str::to_owned).collect(),
+                present: None,
+            };
+            tracing::warn!(run = %self.id, "{}", wait.warnings().concat());
+            self.announce_worker_wait(&wait);
         }
     }
 
     /// While the run warns of clusters without a worker, names those that have one.
     pub(crate) fn report_clusters_with_workers(&mut self, workers: &Workers) {
-        if !self.is_scheduling_finished() && self.status.waits_for_workers() {
-            let clusters = Vec::from_iter(workers.count_by_cluster().into_keys());
-            self.warn_once(clusters_with_workers_warning(&clusters));
+        if !self.is_scheduling_finished()
+            && let Some(mut wait) = self.status.worker_wait.clone()
+        {
+            wait.present = Some(workers.count_by_cluster().into_keys().collect());
+            self.announce_worker_wait(&wait);
+        }
+    }
+
+    /// Publishes the warnings of `wait` that the run does not have yet.
+    fn announce_worker_wait(&mut self, wait: &WorkerWait) {
+        let mut messages = wait.warnings();
+        messages.retain(|message| !self.status.warnings.contains(message));
+        for message in messages {
+            self.publish(EventKind::Warning { message, worker_wait: Some(wait.clone()) });
         }
     }
 

@@ -26,7 +26,7 @@ pub(super) fn section(run: &ReportInput, summary: &Summary<'_>) -> Markup {
         .filter(|part| !part.0.is_empty())
         .collect();
     html! {
-        @for problem in run.record().into_iter().flat_map(RunJson::merge_problems) { p { (render_message(&to_sentence(&problem.to_string()))) } }
+        @for problem in run.record().into_iter().flat_map(RunJson::own_problems) { p { (render_message(&to_sentence(&problem.to_string()))) } }
         @for part in &parts { (part) }
         @for (target, results) in run.summary.targets.iter().zip(&run.results.targets) {
             @if let Some(lost) = &results.evidence.lost_files {

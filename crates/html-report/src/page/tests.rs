@@ -207,7 +207,8 @@ fn suite_output_is_escaped() {
     let mut run = run(vec![target]);
     run.summary.name = HOSTILE.to_owned();
     run.summary.not_certifiable = vec![Remark::new(HOSTILE)];
-    run.summary.targets[0].cause = Some(HOSTILE.to_owned());
+    run.summary.targets[0].cause =
+        Some(multibeam_run_format::summary::HaltCause::described(HOSTILE));
     run.summary.targets[0].labels.insert(HOSTILE.to_owned(), HOSTILE.to_owned());
     let lost = json!([{
         "attempt": "t0g0#1", "specs": [HOSTILE], "process": HOSTILE, "worker": HOSTILE,

@@ -23,8 +23,8 @@ pub(super) struct ImageSources<'a> {
     /// Whether to fall back to the registry in the image's name.
     uses_origin: bool,
     access: &'a RegistryAccess,
-    /// Registry connections by host, or the reason that a host is unreachable.
-    registries: BTreeMap<String, Result<Registry, String>>,
+    /// Registry connections by host, or the reason that a host is unreachable, and whether that is TLS.
+    registries: BTreeMap<String, Result<Registry, (String, bool)>>,
 }
 
 impl<'a> ImageSources<'a> {
@@ -89,8 +89,9 @@ impl<'a> ImageSources<'a> {
     async fn manifest(&mut self, image: &Reference) -> Result<Manifest, ImageError> {
         let result = async { self.registry(image).await?.manifest(image).await }.await;
         // Remember the failure, to avoid the same timeout for every image.
-        if let Err(ImageError::Unreachable { why, .. }) = &result {
-            self.registries.insert(image.registry().to_owned(), Err(why.clone()));
+        if let Err(ImageError::Unreachable { why, is_tls_failure, .. }) = &result {
+            self.registries
+                .insert(image.registry().to_owned(), Err((why.clone(), *is_tls_failure)));
         }
         result?.ok_or_else(|| missing_image_error(image))
     }
@@ -100,8 +101,11 @@ impl<'a> ImageSources<'a> {
         if !self.registries.contains_key(host) {
             self.registries.insert(host.to_owned(), Ok(Registry::open(self.access, image).await?));
         }
-        let unreachable =
-            |why: &String| ImageError::Unreachable { registry: host.to_owned(), why: why.clone() };
+        let unreachable = |(why, is_tls_failure): &(String, bool)| ImageError::Unreachable {
+            registry: host.to_owned(),
+            why: why.clone(),
+            is_tls_failure: *is_tls_failure,
+        };
         self.registries[host].as_ref().map_err(unreachable)
     }
 }

@@ -42,6 +42,7 @@ impl RegistryHttpClient {
             .map_err(|error| ImageError::Unreachable {
                 registry: registry.to_owned(),
                 why: root_cause(&error),
+                is_tls_failure: true,
             })?;
         Ok(Self { registry: registry.to_owned(), client })
     }

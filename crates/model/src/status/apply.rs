@@ -3,9 +3,7 @@
 
 use std::time::Duration;
 
-use super::missing_workers::{
-    CLUSTERS_WITH_WORKERS_PREFIX, MissingWorkers, names_clusters_with_workers,
-};
+use super::WorkerWait;
 use super::{
     ClusterStatus, Failure, QueueReason, RefusedWorker, RemainingTimeEstimate, RunStatus,
     RunningSpec, SessionStatus, TargetStatus, UnresponsivePeriod, UnsealedAttempt,
@@ -283,12 +281,15 @@ impl RunStatus {
                             state: *state,
                             cluster: *cluster,
                             message: message.clone(),
+                            node_text: String::new(),
                             lost: false,
                         });
                     }
                 }
             }
-            EventKind::SuiteNodeDone { session, node, state, message } if state.is_failure() => {
+            EventKind::SuiteNodeDone { session, node, text, state, message }
+                if state.is_failure() =>
+            {
                 let location = self.sessions.get(session).map(|s| (s.target, s.cluster));
                 if let Some((target, cluster)) = location
                     && let Some(target) = self.open_target_mut(target)
@@ -297,6 +298,7 @@ impl RunStatus {
                     target.failures.push(Failure {
                         attempt: None,
                         spec: node.clone(),
+                        node_text: text.clone(),
                         state: *state,
                         cluster,
                         message: message.clone(),
@@ -335,11 +337,11 @@ impl RunStatus {
                 // A queued run may end without ever starting.
                 self.queued = None;
             }
-            EventKind::Warning { message } => {
-                if names_clusters_with_workers(message) {
-                    self.clear_clusters_with_workers();
-                }
-                self.warnings.push(message.clone());
+            EventKind::Warning { message, worker_wait: None } => {
+                self.warnings.push(message.clone())
+            }
+            EventKind::Warning { worker_wait: Some(wait), .. } => {
+                self.set_worker_wait(wait.clone())
             }
             EventKind::VariableRedacted { variable } => {
                 self.redacted_variables.insert(variable.clone());
@@ -395,25 +397,22 @@ impl RunStatus {
 
     /// Takes a cluster out of the warning that it has no worker.
     fn clear_no_worker_warning(&mut self, cluster: &str) {
-        self.warnings.retain_mut(|warning| {
-            let Some(mut missing) = MissingWorkers::decode(warning) else { return true };
-            missing.clusters.retain(|name| *name != cluster);
-            let is_still_missing = !missing.clusters.is_empty();
-            *warning = missing.encode();
-            is_still_missing
-        });
-        if !self.waits_for_workers() {
-            self.clear_clusters_with_workers();
+        if let Some(mut wait) = self.worker_wait.clone() {
+            wait.missing.retain(|name| name != cluster);
+            self.set_worker_wait(wait);
         }
     }
 
-    fn clear_clusters_with_workers(&mut self) {
-        self.warnings.retain(|warning| !names_clusters_with_workers(warning));
-    }
-
-    /// Whether the run has the warning that a cluster has no worker.
-    pub fn waits_for_workers(&self) -> bool {
-        self.warnings.iter().any(|warning| MissingWorkers::decode(warning).is_some())
+    /// Replaces the wait for workers and its warnings. If no worker is missing, they are only withdrawn.
+    fn set_worker_wait(&mut self, wait: WorkerWait) {
+        if let Some(earlier) = self.worker_wait.take() {
+            let outdated = earlier.warnings();
+            self.warnings.retain(|warning| !outdated.contains(warning));
+        }
+        if !wait.missing.is_empty() {
+            self.warnings.extend(wait.warnings());
+            self.worker_wait = Some(wait);
+        }
     }
 
     fn target_mut(&mut self, id: TargetId) -> Option<&mut TargetStatus> {
@@ -428,17 +427,6 @@ impl RunStatus {
     fn cluster_mut(&mut self, id: ClusterId) -> Option<&mut ClusterStatus> {
         self.clusters.get_mut(id.0 as usize)
     }
-}
-
-/// The warning that these clusters have no worker. It is withdrawn when one joins.
-pub fn missing_workers_warning(clusters: &[&str]) -> String {
-    MissingWorkers { clusters: clusters.to_vec() }.encode()
-}
-
-/// The warning that accompanies [`missing_workers_warning`]. It replaces an earlier one of its kind.
-pub fn clusters_with_workers_warning(clusters: &[String]) -> String {
-    let names = if clusters.is_empty() { "none".to_owned() } else { clusters.join(", ") };
-    format!("{CLUSTERS_WITH_WORKERS_PREFIX}{names}")
 }
 
 /// Older coordinators do not send a start time, so fall back to the time of the event.

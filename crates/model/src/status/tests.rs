@@ -118,14 +118,15 @@ fn a_cluster_is_waited_for_until_it_has_a_worker() {
         since: Timestamp(0),
         resumed: false,
     };
-    let warning = |message: &str| EventKind::Warning { message: message.to_owned() };
+    let wait = WorkerWait { missing: vec!["a".to_owned(), "b".to_owned()], present: None };
+    let waiting =
+        EventKind::Warning { message: "in any words".to_owned(), worker_wait: Some(wait) };
     let joined = |worker: &str, cluster| EventKind::WorkerJoined {
         worker: worker.to_owned(),
         cluster: ClusterId(cluster),
         slots: 1,
     };
-    let mut events =
-        vec![run, warning("other"), warning(&missing_workers_warning(&["a", "b"])), joined("w", 1)];
+    let mut events = vec![run, EventKind::warning("other"), waiting, joined("w", 1)];
     assert_eq!(fold(events.clone()).warnings, ["other", "waiting for a worker of cluster a"]);
     events.push(joined("v", 0));
     assert_eq!(fold(events).warnings, ["other"]);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use multibeam_model::outcome::{NotRunCause, Verdict};
+use multibeam_model::outcome::Verdict;
 use multibeam_run_dir::was_executed_in;
 use multibeam_run_format::layout::{MERGED_JSON, RunDirectory};
 use multibeam_run_format::plugins::PluginJson;
@@ -105,7 +105,9 @@ fn add_plugins(files: &RunResults) -> (RunJson, Vec<Vec<PluginJson>>) {
         if files.verify_plugin_checksums(target).is_err() {
             record.verdict = record.verdict.max(Some(Verdict::Incomplete));
             target.verdict = target.verdict.max(Some(Verdict::Incomplete));
-            target.cause.get_or_insert_with(|| "the results of a plugin are damaged".to_owned());
+            target
+                .cause
+                .get_or_insert_with(|| HaltCause::described("the results of a plugin are damaged"));
         }
     }
     (record, all_plugins)
@@ -128,7 +130,7 @@ fn state_with_triage(state: RunState, conclusion: &Conclusion, directory: &Path)
 /// The summary of a run that has written no `run.json`. If it did not start, its planned targets are incomplete.
 ///
 /// # Errors
-/// When the record of its planned targets is damaged.
+/// When the record of its planned targets is damaged, or the run has ended and its results are gone.
 pub fn summarize_without_results(run: &RunDirectory) -> Result<Summary<'static>, ReadError> {
     let expected = read_expected_results(run.path())?;
     let name = fs::read_to_string(run.name_file_path()).ok();
@@ -138,6 +140,10 @@ pub fn summarize_without_results(run: &RunDirectory) -> Result<Summary<'static>,
         state: determine_run_state(run, None),
         ..Summary::default()
     };
+    if summary.state == RunState::Ended && !run.ledger().is_dir() {
+        // It has written results, so this says why they cannot be read.
+        RunResults::in_directory(run.path().to_owned())?;
+    }
     if summary.state == RunState::NotStarted
         && let Some(expected) = expected
         && let Some(reason) = no_results_reason(run)
@@ -145,7 +151,7 @@ pub fn summarize_without_results(run: &RunDirectory) -> Result<Summary<'static>,
         let target = |name: &String| TargetSummary {
             name: name.clone(),
             verdict: Some(Verdict::Incomplete),
-            cause: Some(HaltCause::Other(NotRunCause::Refused(format!("it {reason}")))),
+            cause: Some(HaltCause::described(format!("it {reason}"))),
             ..TargetSummary::default()
         };
         summary.targets = expected.targets.keys().map(target).collect();
@@ -155,3 +161,6 @@ pub fn summarize_without_results(run: &RunDirectory) -> Result<Summary<'static>,
     }
     Ok(summary)
 }
+
+#[cfg(test)]
+mod tests;

@@ -144,7 +144,10 @@ fn reported_status(run: &RunJson, target: &TargetJson) -> ReportedRunStatus {
         Some(Verdict::Passed) => ReportedRunStatus::Passed,
         Some(Verdict::Failed) => ReportedRunStatus::Failed,
         Some(_) => incomplete(
-            target.cause.clone().unwrap_or_else(|| "specs were lost or not run".to_owned()),
+            target
+                .cause
+                .as_ref()
+                .map_or("specs were lost or not run".to_owned(), ToString::to_string),
         ),
     }
 }

@@ -68,7 +68,7 @@ pub(super) fn from_live_status(
         } else if failure.spec == SUITE_PROCESS {
             FailureSubject::Process
         } else {
-            FailureSubject::SuiteNode(String::new())
+            FailureSubject::SuiteNode(failure.node_text.clone())
         },
         name: failure.spec.clone(),
         state: failure.state,

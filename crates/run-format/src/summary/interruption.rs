@@ -9,7 +9,7 @@ use multibeam_model::status::{RunStatus, TargetStatus};
 
 use super::last_activity;
 use crate::run_json::{RunJson, TargetJson};
-use crate::stored::mentions_stop;
+use crate::stored::includes_stop;
 
 /// Identifies which specs of a target (one cluster configuration under test) a stop or a cancellation interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ impl Interruption {
         let is_cut_short = !matches!(target.verdict, Some(Verdict::Passed | Verdict::Failed))
             && (run.is_cancelled_or_unfinished()
                 || target.started.is_some() && target.ended.is_none()
-                || target.cause.as_deref().is_some_and(mentions_stop));
+                || target.cause.as_ref().is_some_and(includes_stop));
         let others = target.failures.iter().filter(|failure| failure.has_own_cause());
         Self {
             exceptions: is_cut_short

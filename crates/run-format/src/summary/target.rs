@@ -14,7 +14,6 @@ use super::interruption::Interruption;
 use super::state::RunState;
 use super::{duration_between, last_activity};
 use crate::run_json::{RunJson, STOPPED_CAUSE, TargetJson, timestamp_from_go};
-use crate::stored::parse_cause;
 
 /// A snapshot of a target, for display.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -54,15 +53,41 @@ pub struct Refusal {
 }
 
 /// Why a target did not run all of its specs.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum HaltCause {
     /// The run was stopped. Events and statuses report this as [`NotRunCause::Cancelled`].
     Stopped,
     /// Any other cause.
+    #[serde(untagged)]
     Other(NotRunCause),
 }
 
 impl HaltCause {
+    /// A cause that only people read.
+    pub fn described(text: impl Into<String>) -> Self {
+        Self::Other(NotRunCause::Refused(text.into()))
+    }
+
+    /// Adds a further cause in words. A lost cluster stays one, because its run can be resumed.
+    #[must_use]
+    pub fn and(self, further: &str) -> Self {
+        match self {
+            Self::Other(NotRunCause::NoCluster(text)) => {
+                Self::Other(NotRunCause::NoCluster(format!("{text}; {further}")))
+            }
+            cause => Self::described(format!("{cause}; {further}")),
+        }
+    }
+
+    /// The cause as events and statuses have it.
+    pub(crate) fn into_reported(self) -> NotRunCause {
+        match self {
+            Self::Stopped => NotRunCause::Cancelled,
+            Self::Other(cause) => cause,
+        }
+    }
+
     fn new(cause: NotRunCause, is_cancelled: bool, state: RunState) -> Self {
         if cause == NotRunCause::Cancelled && !is_cancelled && state != RunState::Ended {
             Self::Stopped
@@ -132,7 +157,7 @@ impl TargetSummary {
         // A target's time includes its plugins, which the estimate does not cover.
         let suite_time = plan.and_then(|plan| duration(plan.actual_seconds?));
         let actual = target.ended.map(|ended| suite_time.unwrap_or(since_start(ended)));
-        let cause = target.cause.as_deref().map(parse_cause);
+        let cause = target.cause.clone().map(HaltCause::into_reported);
         let refusals = target.refused_workers.iter().map(|refused| Refusal {
             worker: refused.worker.clone(),
             reason: refused.reason.clone(),

@@ -345,7 +345,7 @@ async fn skip_suite(
     summary: RunJson,
     caller: &CallerChannel,
 ) -> Result<EndedRun, Error> {
-    let problems = read_triage(dir_lock.path()).unwrap_or_default().problems;
+    let problems = read_triage(dir_lock.path())?.problems;
     let is_triage_pending =
         problems.iter().any(|problem| problem.kind == ProblemKind::TriageUnfinished);
     enter_phase_and_reset(run, dir_lock, FinishingStep::CleanUp.into(), is_triage_pending)?;

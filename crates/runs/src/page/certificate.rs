@@ -95,9 +95,10 @@ fn required_test_details(
 fn problem_from_outcome(outcome: &Outcome) -> Option<Problem> {
     let info = outcome.rule.info();
     let findings: Vec<String> = match &outcome.status {
-        Status::Broken(violations) => {
-            violations.iter().map(|finding| test_name(&finding.message).to_owned()).collect()
-        }
+        Status::Broken(violations) => violations
+            .iter()
+            .map(|finding| finding.test.as_ref().unwrap_or(&finding.message).clone())
+            .collect(),
         Status::CouldNotTell(reason) => vec![reason.clone()],
         Status::Holds | Status::NotChecked(_) => return None,
     };
@@ -120,23 +121,11 @@ fn problem_from_outcome(outcome: &Outcome) -> Option<Problem> {
     })
 }
 
-/// Strips a prefix such as `missing: ` from a finding, which leaves the test name.
-fn test_name(finding: &str) -> &str {
-    let prefixes = ["missing: ", "skipped: ", "failed: ", "error: "];
-    prefixes.iter().find_map(|prefix| finding.strip_prefix(prefix)).unwrap_or(finding)
-}
-
 #[cfg(test)]
 mod tests {
     use multibeam_html_report::input::ConformanceAnswer;
 
     use super::*;
-
-    #[test]
-    fn findings_about_tests_are_reduced_to_test_names() {
-        assert_eq!(test_name("missing: [sig-a] b: c"), "[sig-a] b: c");
-        assert_eq!(test_name("DryRun is \"true\""), "DryRun is \"true\"");
-    }
 
     #[test]
     fn results_without_conformance_tests_have_no_certificate() {

@@ -356,7 +356,7 @@ impl Run {
             cluster.concurrency_limit.adapt_to_finished_group(now, finished, processes)
         {
             let message = format!("cluster {}: {change}", cluster.name);
-            self.emit(EventKind::Warning { message });
+            self.emit(EventKind::warning(message));
         }
     }
 

@@ -94,7 +94,7 @@ impl Run {
             let name = &cluster.name;
             let message =
                 format!("fewer specs run at once on cluster {name} for now, because {symptom}");
-            self.emit(EventKind::Warning { message });
+            self.emit(EventKind::warning(message));
         }
         has_changed
     }

@@ -30,7 +30,7 @@ impl Run {
         };
         match event {
             ProcessEvent::Up | ProcessEvent::OutputCut(_) => {}
-            ProcessEvent::SuiteNodeDone { node, state, message } => {
+            ProcessEvent::SuiteNodeDone { node, state, message, .. } => {
                 if node.ends_with("BeforeSuite") {
                     self.handle_before_suite_end(id, &node, state, message);
                 } else if node == SUITE_PROCESS && !process.has_requested_group() {

@@ -193,7 +193,7 @@ impl Run {
             let message = format!(
                 "the failed suite node on cluster {name} does not count, because Multibeam started the suite there again only for specs that skipped themselves"
             );
-            self.emit(EventKind::Warning { message });
+            self.emit(EventKind::warning(message));
         }
         self.commit(vec![Decision::CloseSession { session: id, lost }]);
         self.emit(EventKind::SessionClosed { session: id, lost });

@@ -38,7 +38,7 @@ impl Run {
             self.pass_schedule.changed = true;
         }
         if is_first_warning {
-            self.emit(EventKind::Warning { message });
+            self.emit(EventKind::warning(message));
         }
     }
 
@@ -53,6 +53,6 @@ impl Run {
             self.clusters[&session.cluster].name,
             self.now.since(since).as_secs()
         );
-        self.emit(EventKind::Warning { message });
+        self.emit(EventKind::warning(message));
     }
 }

@@ -23,6 +23,7 @@ fn a_failed_before_suite_ends_the_target_on_that_cluster() {
 
 fn fail_before_suite(rig: &mut Rig, process: &str) {
     let event = ProcessEvent::SuiteNodeDone {
+        text: String::new(),
         node: "SynchronizedBeforeSuite".to_owned(),
         state: SpecState::Failed,
         message: "no".to_owned(),
@@ -52,7 +53,12 @@ fn skip_in_suite_node(rig: &mut Rig, process: &str, node: &str, message: &str) {
     let (node, message) = (node.to_owned(), message.to_owned());
     rig.send_event(
         process,
-        ProcessEvent::SuiteNodeDone { node, state: SpecState::Skipped, message },
+        ProcessEvent::SuiteNodeDone {
+            node,
+            text: String::new(),
+            state: SpecState::Skipped,
+            message,
+        },
     );
     rig.request_group(process);
 }

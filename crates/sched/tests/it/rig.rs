@@ -288,7 +288,10 @@ impl Rig {
 
     pub(crate) fn suite_node_done(&mut self, id: &str, node: &str, state: SpecState) {
         let (node, message) = (node.to_owned(), String::new());
-        self.send_event(id, ProcessEvent::SuiteNodeDone { node, state, message });
+        self.send_event(
+            id,
+            ProcessEvent::SuiteNodeDone { node, text: String::new(), state, message },
+        );
     }
 
     /// Reports a worker's finding about a cluster of target 0.
@@ -445,7 +448,7 @@ impl Rig {
     }
 
     fn record_output(&mut self, output: Output) {
-        if let Output::Event(EventKind::Warning { message }) = &output {
+        if let Output::Event(EventKind::Warning { message, .. }) = &output {
             self.warnings.push(message.clone());
         }
         match output {

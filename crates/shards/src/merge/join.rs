@@ -57,8 +57,10 @@ pub fn join_reports(target: &MergedTarget<'_>, reports: &[Result<Report, String>
         let summary = part.target_summary();
         verdict =
             verdict.max(summary.and_then(|summary| summary.verdict).unwrap_or(Verdict::Incomplete));
-        let cause = summary.and_then(|summary| {
-            summary.cause.as_deref().or(summary.verdict.is_none().then_some("it has not ended"))
+        let cause = summary.and_then(|summary| match &summary.cause {
+            Some(cause) => Some(cause.to_string()),
+            None if summary.verdict.is_none() => Some("it has not ended".to_owned()),
+            None => None,
         });
         if let Some(worse) = worse_job_verdict(part) {
             verdict = verdict.max(worse);
@@ -71,7 +73,7 @@ pub fn join_reports(target: &MergedTarget<'_>, reports: &[Result<Report, String>
         let checked = part.summary.clone().and_then(|(_, target)| {
             if target.suite.is_none() {
                 return Err(PartError::Other(
-                    cause.unwrap_or("its suite did not start").to_owned(),
+                    cause.as_deref().unwrap_or("its suite did not start").to_owned(),
                 ));
             }
             let report = report.as_ref().map_err(|reason| PartError::Other(reason.clone()))?;

@@ -7,6 +7,7 @@ use multibeam_model::timeline::Timeline;
 use multibeam_run_format::cause::RecordedCause;
 use multibeam_run_format::expected::{ExpectedResults, ExpectedTarget};
 use multibeam_run_format::run_json::SpecsJson;
+use multibeam_run_format::summary::HaltCause;
 use multibeam_run_format::summary::Interruption;
 use multibeam_run_format::{Remark, RemarkKind, RunJson, TargetJson};
 use multibeam_text::{count, join_with_and};
@@ -92,7 +93,8 @@ impl MergedSummary {
             dir: target.dir.clone(),
             labels: target.labels.clone(),
             verdict: Some(joined.verdict),
-            cause: (!joined.causes.is_empty()).then(|| joined.causes.join("; ")),
+            cause: (!joined.causes.is_empty())
+                .then(|| HaltCause::described(joined.causes.join("; "))),
             started: suite.map(|suite| suite.start_time).or_else(|| first?.started),
             ended: suite
                 .map(|suite| suite.end_time)
@@ -198,8 +200,8 @@ impl MergedSummary {
 
     /// Marks the run as incomplete for this problem, and returns it.
     pub fn mark_incomplete(&mut self, problem: String) -> String {
-        self.run.not_certifiable.push(Remark::new(&problem));
-        self.run.notes.push(Remark::new(&problem));
+        self.run.not_certifiable.push(Remark::incomplete(&problem));
+        self.run.notes.push(Remark::incomplete(&problem));
         self.run.verdict = self.run.verdict.max(Some(Verdict::Incomplete));
         problem
     }

@@ -155,7 +155,7 @@ proptest! {
         let mut gone = all.remove(gone.index(all.len()));
         let (merged, states) = merge(&all);
         prop_assert_eq!(merged.verdict, Some(Verdict::Incomplete));
-        prop_assert_eq!(merged.targets[0].cause.clone(), Some(format!("shard {} is missing", gone.record().shard)));
+        prop_assert_eq!(merged.targets[0].cause.as_ref().map(ToString::to_string), Some(format!("shard {} is missing", gone.record().shard)));
         prop_assert!(states.iter().map(|(line, _)| *line).eq(0..whole.specs.len() as i64));
         let not_run = states.iter().filter(|(_, state)| *state == "not run").count() as u32;
         prop_assert_eq!(not_run, gone.target().specs.as_ref().unwrap().selected);
@@ -257,7 +257,7 @@ fn a_truncated_or_unrelated_shard_is_reported() {
         ("it has not ended", |shard| shard.target().verdict = None),
         ("the run was stopped", |shard| {
             (shard.target().verdict, shard.target().cause) =
-                (Some(Verdict::Incomplete), Some("the run was stopped".into()))
+                (Some(Verdict::Incomplete), Some(multibeam_run_format::summary::HaltCause::Stopped))
         }),
         ("has skipped itself in shard 3/3", |shard| {
             shard
@@ -273,7 +273,7 @@ fn a_truncated_or_unrelated_shard_is_reported() {
         let mut outputs = good.clone();
         corrupt(&mut outputs[2]);
         let target = merge(&outputs).0.targets.remove(0);
-        let cause = target.cause.unwrap_or_default();
+        let cause = target.cause.unwrap().to_string();
         assert!(cause.contains(expected) && cause.contains("run r3-"), "{expected}: {cause}");
         assert_eq!(target.verdict, Some(Verdict::Incomplete), "{expected}");
     }
@@ -317,7 +317,7 @@ fn the_newer_result_of_a_retried_job_counts() {
     ] {
         let target = merge_with_retry(&all_lines, retry).targets.remove(0);
         assert_eq!(target.verdict, Some(Verdict::Incomplete), "{expected}");
-        assert!(target.cause.unwrap().contains(expected), "{expected}");
+        assert!(target.cause.unwrap().to_string().contains(expected), "{expected}");
     }
 }
 

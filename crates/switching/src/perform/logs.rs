@@ -89,8 +89,8 @@ fn aggregator_last_lines(results: &Result<OwnRun, Error>) -> Result<String, Erro
             // A suite that has not started has no log of its own to give the reason.
             let unstarted =
                 results.files.summary.targets.iter().filter(|target| target.suite.is_none());
-            let reasons = unstarted.filter_map(|target| target.cause.as_deref());
-            let errors: String = reasons.map(|reason| line("error", reason)).collect();
+            let reasons = unstarted.filter_map(|target| target.cause.as_ref());
+            let errors: String = reasons.map(|reason| line("error", &reason.to_string())).collect();
             errors + &line("info", &format!("Results available at {AGGREGATOR_RESULTS_DIR}/{name}"))
         }
         Err(error) => line("error", &error.to_string()),

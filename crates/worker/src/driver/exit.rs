@@ -167,6 +167,7 @@ impl Driver {
         }
         let done = ProcessEvent::SuiteNodeDone {
             node: FailedProcess::NAME.to_owned(),
+            text: String::new(),
             state: SpecState::Failed,
             message: FailedProcess::message(&failed.reason, &failed.output),
         };

@@ -318,6 +318,7 @@ impl Driver {
         let message = event_message(&report);
         let done_event = ProcessEvent::SuiteNodeDone {
             node: report.header.leaf_node_type.clone(),
+            text: report.header.leaf_node_text.clone(),
             state,
             message,
         };

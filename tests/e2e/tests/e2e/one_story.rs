@@ -46,6 +46,15 @@ fn the_line_of_a_target_whose_specs_have_passed_names_its_failed_suite_node() {
 }
 
 #[test]
+fn reporting_nodes_with_different_texts_count_apart_from_the_start() {
+    let reporter = |text| json!({"kind": "ReportAfterSuite", "text": text, "does": ["fail"]});
+    let specs = [it("reads", &[]), it("writes", &[]), reporter("reads"), reporter("writes")];
+    let output = GeneratedSuite::new(&specs).output(RUN, 1);
+    assert!(output.contains("2 passed, 2 suite nodes failed\n"), "{output}");
+    assert!(output.contains("\n2 suite nodes failed\n"), "{output}");
+}
+
+#[test]
 fn a_live_page_has_the_texts_of_panics() {
     let steps = [it("waits", &["pause"])];
     let suite = GeneratedSuite::new(&[
@@ -154,4 +163,16 @@ fn a_damaged_file_of_a_run_is_an_error_everywhere() {
         let page = web::page(&start_web(&suite), &format!("runs/{run}"));
         assert!(page.contains(file) && !page.contains("Nothing has failed"), "{page}");
     }
+}
+
+#[test]
+fn an_ended_run_without_its_files_is_an_error() {
+    let suite = GeneratedSuite::new(&[it("passes", &[])]);
+    suite.output(RUN, 0);
+    let results = suite.results();
+    std::fs::remove_dir_all(results.path().join(".multibeam/ledger")).unwrap();
+    for file in ["run.json", "checksums.sha256"] {
+        std::fs::remove_file(results.path().join(file)).unwrap();
+    }
+    assert!(suite.output("status", 3).contains("run.json"));
 }

@@ -177,9 +177,9 @@ impl SuiteWithOrigin {
     }
 }
 
-/// Whether the registry is unreachable, and the error does not yet say what to do.
+/// Whether the network is why the registry is unreachable.
 pub(crate) fn needs_network_hint(error: &ImageError) -> bool {
-    matches!(error, ImageError::Unreachable { why, .. } if !why.contains("(hint: "))
+    matches!(error, ImageError::Unreachable { is_tls_failure: false, .. })
 }
 
 /// Adds a hint to a download error.
@@ -234,7 +234,10 @@ mod tests {
     #[test]
     fn a_registry_that_cannot_be_reached_gets_a_hint() {
         let (registry, why) = ("lab".to_owned(), "Connection refused".to_owned());
-        let message = format!("{:?}", with_hint(ImageError::Unreachable { registry, why }));
+        let message = format!(
+            "{:?}",
+            with_hint(ImageError::Unreachable { registry, why, is_tls_failure: false })
+        );
         assert!(message.contains("an image archive with --registry"), "{message}");
     }
 }

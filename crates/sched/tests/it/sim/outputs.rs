@@ -49,7 +49,7 @@ impl World {
             {
                 self.cover("takeover: a process never started");
             }
-            Output::Event(EventKind::Warning { message }) if message.contains("get specs") => {
+            Output::Event(EventKind::Warning { message, .. }) if message.contains("get specs") => {
                 self.cover("concurrency adapted");
             }
             Output::Event(_) => {}

@@ -58,7 +58,7 @@ fn a_failure_that_no_report_shows_is_durable_before_the_end_is_reported() {
 
     let out = harness.input(Input::Shipped { ticket: *ticket, reply: Reply::Done });
     let [done, end] = process_events(&out)[..] else { panic!("{out:?}") };
-    let ProcessEvent::SuiteNodeDone { node, state: SpecState::Failed, message } = done else {
+    let ProcessEvent::SuiteNodeDone { node, state: SpecState::Failed, message, .. } = done else {
         panic!("{done:?}")
     };
     assert_eq!(node, "suite process");

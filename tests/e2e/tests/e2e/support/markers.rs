@@ -85,6 +85,14 @@ fn assert_shows(output: &str, text: &str, markers: &[&[String]]) {
     }
 }
 
+/// The number of failures in the row of a run on the page with all runs, if it has one.
+fn failures_in_list(list: &str, run: &str) -> Option<usize> {
+    let row =
+        list.split_once(&format!("id=\"run-{run}\"")).unwrap().1.split_once("</tr>").unwrap().0;
+    let cell = row.split_once("<td class=\"number")?.1;
+    Some(cell.split(['>', '<']).nth(1).unwrap().parse().unwrap())
+}
+
 impl Case {
     /// One spec of each ending, all with one name.
     pub(crate) fn with_all_endings() -> Self {
@@ -301,10 +309,8 @@ impl Outputs<'_> {
         {
             assert!(text.to_lowercase().contains(state), "the {output} lacks {state}:\n{text}");
         }
-        assert!(
-            failed == 0 || list.contains(&format!("class=\"number failed\">{failed}<")),
-            "{list}"
-        );
+        // The list opens no ledger, so it has no counts of a run that died.
+        assert_eq!(failures_in_list(&list, run), (state != "died").then_some(failed), "{list}");
         let title = format!("{failed} spec{} failed", if failed == 1 { "" } else { "s" });
         for (output, text) in [("page", &page), ("results", &results)] {
             assert!(failed == 0 || text.contains(&title), "the {output} lacks {title}:\n{text}");
@@ -358,10 +364,9 @@ impl Outputs<'_> {
         assert_eq!(page.contains("1 suite node failed"), self.case.has_failing_node, "{page}");
         let failures = self.case.counts()[1] + usize::from(self.case.has_failing_node);
         let list = web::page(&server, "");
-        assert!(
-            failures == 0 || list.contains(&format!("class=\"number failed\">{failures}<")),
-            "{list}"
-        );
+        // A coordinator lists its earlier runs without counts.
+        let expected = (!place.contains("--endpoint")).then_some(failures);
+        assert_eq!(failures_in_list(&list, run), expected, "{list}");
         self.check_report("the served report", &web::page(&server, &format!("runs/{run}/report")));
         let log = web::page(&server, &format!("runs/{run}/log"));
         assert_shows("the served log", &log, &[&self.markers.messages, &self.markers.details]);
