@@ -13,26 +13,23 @@ mod targets;
 mod tests;
 mod times;
 
-use crate::timeline::executions;
-use crate::triage::triage_document;
-use multibeam_ginkgo::report::GoTime;
-use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
 use std::collections::{BTreeMap, BTreeSet};
 
+use formatting::{count, format_date_time, join_with_and, render_message};
+use multibeam_ginkgo::report::GoTime;
 use multibeam_html::{Markup, Page, State, badge, html, short_duration};
 use multibeam_model::outcome::Verdict;
-
+use multibeam_reader::groups::{Failure, FailureGroup, GroupKey};
 use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
-
 use multibeam_run_format::plugins::PluginJson;
 use multibeam_run_format::summary::{Summary, describe_failures_outside_of_specs, resumed_suffix};
-
 use multibeam_text::{escape_unprintable, shorten, to_sentence};
 
 use crate::clusters::ClusterBreakdown;
 use crate::input::ReportInput;
 use crate::stored;
-use formatting::{count, format_date_time, join_with_and, render_message};
+use crate::timeline::executions;
+use crate::triage::triage_document;
 
 /// CSS specific to this report.
 const STYLE: &str = include_str!("page/style.css");

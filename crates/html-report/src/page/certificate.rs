@@ -1,10 +1,10 @@
 //! The section of the HTML report that says whether the results prove conformance.
 
-use multibeam_reader::{Outcome, TargetRun};
-use multibeam_run_format::summary::TargetSummary;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_html::{Column, Markup, State, badge, html, table, verdict_banner};
+use multibeam_reader::{Outcome, TargetRun};
+use multibeam_run_format::summary::TargetSummary;
 use multibeam_run_format::{Remark, RemarkKind, RunJson};
 use multibeam_text::{escape_unprintable, to_sentence};
 

@@ -1,14 +1,14 @@
 //! Formats messages, times, and durations for the HTML report.
 
-use multibeam_html::State;
-use multibeam_reader::attempt::Attempt;
-use multibeam_reader::{FailureKind, Outcome};
-use multibeam_text::shorten;
 use std::time::Duration;
 
 use multibeam_ginkgo::report::GoTime;
+use multibeam_html::State;
 use multibeam_html::{Markup, html, short_duration};
+use multibeam_reader::attempt::Attempt;
+use multibeam_reader::{FailureKind, Outcome};
 use multibeam_text::escape_unprintable;
+use multibeam_text::shorten;
 
 pub(super) use multibeam_text::{count, join_with_and};
 

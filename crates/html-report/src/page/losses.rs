@@ -1,6 +1,8 @@
 //! The section of the HTML report on infrastructure problems: lost attempts (spec executions that ended without a
 //! result), specs that were not run, and refused workers.
 
+use std::collections::BTreeSet;
+
 use multibeam_html::{Column, Markup, State, badge, html, table};
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::evidence::describe_lost_files;
@@ -9,7 +11,6 @@ use multibeam_run_format::run_json::LostAttemptJson;
 use multibeam_run_format::summary::{Summary, TargetSummary};
 use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_text::{escape_unprintable, to_sentence};
-use std::collections::BTreeSet;
 
 use super::formatting::{count, format_time, render_message};
 use crate::input::ReportInput;

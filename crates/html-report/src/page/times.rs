@@ -3,10 +3,9 @@
 mod chart;
 mod plan;
 
-use crate::timeline::SpecExecution;
-use multibeam_html::State;
 use std::collections::BTreeSet;
 
+use multibeam_html::State;
 use multibeam_html::{Column, Markup, html, table};
 use multibeam_model::timeline::LostAttemptSpan;
 use multibeam_run_format::summary::TargetSummary;
@@ -14,6 +13,7 @@ use multibeam_text::escape_unprintable;
 
 use super::formatting::{count, format_duration};
 use crate::input::ReportInput;
+use crate::timeline::SpecExecution;
 use crate::timeline::{PhaseDurations, SessionTimeline, critical_sessions, session_timelines};
 
 /// An idle gap longer than this means that the run was resumed, and starts a new chart.

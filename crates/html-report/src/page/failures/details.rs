@@ -1,7 +1,5 @@
 //! Renders a test with its attempts in the HTML report.
 
-use crate::plain_command::plain_command;
-use multibeam_run_format::cause::Cause;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::show::words::{describe_explanation, describe_trends};
@@ -14,14 +12,15 @@ use multibeam_reader::attempt::Attempt;
 use multibeam_reader::output::{AttemptText, Event, Log};
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_reader::{Outcome, TargetRun, Test, TestRole};
+use multibeam_run_format::cause::Cause;
 use multibeam_text::release::upstream_release;
-
 use multibeam_text::{count, escape_unprintable, format_byte_size, join_with_and};
 
 use super::evidence;
 use crate::input::ReportInput;
 use crate::page::budget::SizeBudget;
 use crate::page::formatting::{describe_failed_step, format_duration, format_time, state_of};
+use crate::plain_command::plain_command;
 use crate::source;
 
 /// The fewest bytes that an attempt, or one of its failures, gets. Those that do not fit are left out.
@@ -96,6 +95,12 @@ impl<'a> Details<'a> {
             self.without_details += 1;
             return html! { p.failure id=[id] { (name) } };
         };
+
+        let ending = html! {
+            (self.commands(index, test))
+            p { a href={ "#" (target.anchor(test)) } { "Link to this failure" } }
+        };
+        let max_bytes = max_bytes.saturating_sub(ending.0.len()).max(MIN_PART_BYTES);
         // Of the attempts of `MustPassRepeatedly`, those that passed say nothing.
         let numbered = attempts.iter().zip(1..);
         let telling =
@@ -114,8 +119,7 @@ impl<'a> Details<'a> {
                 }
                 (self.attempt(index, test, attempt, max_bytes / shown.len()))
             }
-            (self.commands(index, test))
-            p { a href={ "#" (target.anchor(test)) } { "Link to this failure" } }
+                        (ending)
         };
         self.budget.spend(content.0.len());
         html! { details.failure id=[id] open[self.is_expanded] { summary { (name) } div { (content) } } }

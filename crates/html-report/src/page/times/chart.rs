@@ -1,6 +1,5 @@
 //! The Gantt chart of a run, with the planned schedule, lost attempts, and each cluster's disruptions.
 
-use crate::timeline::SpecExecution;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +14,7 @@ use super::plan::{self, PlannedTimes};
 use super::{TargetSession, cluster_label};
 use crate::input::ReportInput;
 use crate::page::formatting::{count, format_time, to_duration};
+use crate::timeline::SpecExecution;
 
 /// How many incidents of nodes and system pods are shown.
 const MAX_INCIDENTS: usize = 200;

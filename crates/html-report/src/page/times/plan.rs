@@ -1,7 +1,6 @@
 //! Compares the planned schedule with the actual times, for the timeline in the HTML report. A group is a single spec
 //! or an Ordered container, and a session is one Ginkgo run on one cluster.
 
-use crate::timeline::SpecExecution;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -14,6 +13,7 @@ use multibeam_text::escape_unprintable;
 use super::{MAX_LISTED_SPECS, TargetSession, linked_name};
 use crate::input::ReportInput;
 use crate::page::formatting::format_duration;
+use crate::timeline::SpecExecution;
 
 const MILLISECOND: i64 = 1_000_000;
 
