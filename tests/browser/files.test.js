@@ -117,9 +117,10 @@ test('pages in files', async (t) => {
     assert.equal(await rows.filter({ hasText: /needs no test|not required/ }).count(), 0);
   });
 
-  for (const [name, rows] of [['grid', 'tr.test'], ['compare', '[data-group], tbody tr'], ['coverage', 'tbody tr']]) {
+  for (const name of ['grid', 'compare', 'coverage']) {
     await t.test(`Back restores the search of the ${name}`, async () => {
       await open(name);
+      const rows = await page.locator('.filter').first().getAttribute('data-rows');
       const [box, shown] = [page.getByRole('searchbox').first(), page.locator(rows).filter({ visible: true })];
       await box.fill('parcel');
       const few = await shown.count();

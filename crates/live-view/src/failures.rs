@@ -1,20 +1,19 @@
 //! The failures of a run as a document: for its summary in a terminal, in Markdown, and in the web UI.
 
-use multibeam_html_report::plain_command::plain_command;
-use multibeam_reader::test::anchor;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::show::document::cause_facts;
 use multibeam_ginkgo::report::FailedProcess;
 use multibeam_html::document::{Block, Card, Item, Phrase};
 use multibeam_html::{State, html};
+use multibeam_html_report::commands::Commands;
+use multibeam_html_report::page::formatting::{describe_failed_step, state_of};
+use multibeam_html_report::plain_command::plain_command;
 use multibeam_reader::attempt::Attempt;
 use multibeam_reader::groups::{Failure, FailureCounter, FailureGroup, GroupKey};
 use multibeam_reader::message::Likeness;
+use multibeam_reader::test::anchor;
 use multibeam_reader::{FailureKind, Outcome, Run, TargetRun, Test, TestRole};
-
-use multibeam_html_report::commands::Commands;
-use multibeam_html_report::page::formatting::{describe_failed_step, state_of};
 use multibeam_run_format::summary::{
     FailureEnding, FailureSubject, ListedFailure, RunState, SpecResultCounts, Summary,
 };

@@ -1,28 +1,27 @@
 //! The summary of a run in Markdown, for a ticket or a job of GitHub Actions, and the annotations of such a job. Both put
 //! the reasons for a failed run first.
 
-use crate::failures::{Failures, results_from_status};
-use crate::setup::setup_blocks;
-use crate::summary::ALL_IN_REPORT;
 use multibeam_html::State;
 use multibeam_html::document::{Block, Document, Phrase};
 use multibeam_html_report::clusters::ClusterBreakdown;
 use multibeam_html_report::commands::Commands;
 use multibeam_html_report::findings::HtmlReport;
 use multibeam_html_report::triage::triage_document;
-use multibeam_reader::groups::{Failure, FailureGroup};
-use multibeam_text::message::excerpt;
-use multibeam_text::{Role, count};
-
 use multibeam_model::outcome::Verdict;
+use multibeam_reader::groups::{Failure, FailureGroup};
 use multibeam_run_format::Conclusion;
 use multibeam_run_format::summary::{RunState, Summary};
 use multibeam_shards::Shard;
+use multibeam_text::Style;
 use multibeam_text::github::{escape_message, escape_property};
+use multibeam_text::message::excerpt;
+use multibeam_text::{Role, count};
 use multibeam_text::{fit_to_width, sanitize_line, sanitize_lines, truncate_to_bytes};
 
 use super::summary::targets_table;
-use multibeam_text::Style;
+use crate::failures::{Failures, results_from_status};
+use crate::setup::setup_blocks;
+use crate::summary::ALL_IN_REPORT;
 
 /// How many errors GitHub shows for a step.
 const MAX_ANNOTATIONS: usize = 10;

@@ -1,27 +1,26 @@
 //! Reads the test results of one run from a directory, an archive, or a file.
 
-use crate::cases::{FileResults, merge_tests};
-use crate::cause;
-use crate::formats::ginkgo;
-use crate::unpack::UnpackedRuns;
-use multibeam_ginkgo::render::MemorySource;
 use std::fs::{self, File};
-
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::input::InputError;
+use multibeam_ginkgo::render::MemorySource;
 use multibeam_model::Timestamp;
 use multibeam_run_format::layout::E2E_LOG;
 use sha2::{Digest as _, Sha256};
 
+use crate::cases::{FileResults, merge_tests};
+use crate::cause;
 use crate::collect::{ResultCollector, SpecObserver};
 use crate::end::{IncompleteReason, TargetRunStatus};
 use crate::error::{ReadError, Warning};
 use crate::files::{self, modification_time};
+use crate::formats::ginkgo;
 use crate::layout::{self, name_without_extension};
 use crate::model::{Run, TargetRun};
 use crate::own::{self, RunResults};
 use crate::time::TIME_ZONE_TOLERANCE;
+use crate::unpack::UnpackedRuns;
 
 /// Where the results of a run are.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,9 +1,9 @@
 //! What an attempt printed and reported: its `By()` steps, its log, its report entries, and the events of its namespace.
 
-use multibeam_ginkgo::render::Palette;
 use std::ops::Range;
 use std::sync::LazyLock;
 
+use multibeam_ginkgo::render::Palette;
 use multibeam_ginkgo::report::attempts::{AttemptEntry, ReportedAttempt, parse_stack_frame};
 use multibeam_ginkgo::report::{SpecEventType, SpecReport};
 use multibeam_ginkgo::spec::SpecState;

@@ -8,14 +8,12 @@ mod stored;
 mod summary;
 mod triage;
 
-use crate::collect::SpecObserver;
-use multibeam_ginkgo::report::SpecSummary;
-use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use multibeam_ginkgo::report::SpecSummary;
 use multibeam_model::timeline::Timeline;
 use multibeam_run_dir::{Activity, Phase, is_liveness_observable, observe_phase, was_executed_in};
 use multibeam_run_format::expected::{
@@ -26,6 +24,9 @@ use multibeam_run_format::plugins::PLUGINS;
 use multibeam_run_format::summary::RunState;
 use multibeam_run_format::{RunJson, TargetJson};
 use multibeam_text::decode;
+use serde_json::value::RawValue;
+
+use crate::collect::SpecObserver;
 
 pub use opened::{OwnRun, summarize_without_results};
 pub use summary::{TargetReport, assemble};

@@ -3,8 +3,6 @@
 
 mod tree;
 
-use crate::attempt::AttemptFailure;
-use multibeam_run_format::summary::HaltCause;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fs::{self, File};
@@ -20,7 +18,9 @@ use multibeam_run_format::plugins::{
     latest_time, worst_verdict,
 };
 use multibeam_run_format::run_json::{RunJson, SpecStateJson, TargetJson};
+use multibeam_run_format::summary::HaltCause;
 
+use crate::attempt::AttemptFailure;
 use crate::cases::{FileResults, merge_tests};
 use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
 use crate::error::{FileError, ReadError};
@@ -29,6 +29,7 @@ use crate::formats::{self, go, junit, manual};
 use crate::limits::{MAX_RUN_FILES, MAX_SUMMARY_BYTES};
 use crate::outcome::Outcome;
 use crate::test::{Test, TestRole};
+
 pub use tree::file_item;
 
 /// The prefix of plugin test names.

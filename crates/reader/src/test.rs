@@ -1,14 +1,14 @@
 //! A spec, suite node, or other test in one run of a target.
 
-use multibeam_model::outcome::SUITE_PROCESS;
 use std::sync::Arc;
 use std::time::Duration;
 
+use multibeam_model::outcome::SUITE_PROCESS;
+use multibeam_run_format::cause::Cause;
 use sha2::{Digest, Sha256};
 
 use crate::attempt::{Attempt, AttemptFailure};
 use crate::outcome::Outcome;
-use multibeam_run_format::cause::Cause;
 
 /// A test in a run of a target. Its `name` and `occurrence` identify it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -246,7 +246,7 @@ mod tests {
         let rest = run.for_certificate();
         assert_eq!(rest.targets, run.targets[1..]);
         assert_eq!(
-            serde_json::json!(rest.not_certifiable),
+            serde_json::json!(rest)["notCertifiable"],
             serde_json::json!(["lost: incomplete"])
         );
         let alone = RunJson { targets: run.targets[..1].to_vec(), ..run };

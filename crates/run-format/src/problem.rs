@@ -4,9 +4,9 @@
 //! such a spec, or if it is stopped early. That error can mask a failure of Go's `TestMain`, which shows only in the
 //! exit status. To detect a masked failure, Multibeam reruns the process's other specs in a new process.
 
-use multibeam_model::judgement::Evidence;
 use std::fmt;
 
+use multibeam_model::judgement::Evidence;
 use multibeam_model::round::Round;
 use serde::{Deserialize, Serialize};
 

@@ -3,17 +3,17 @@
 //!
 //! Keys that were added after the first release have defaults, so that older files can be read.
 
-use crate::cause::RecordedCause;
-use multibeam_model::round::{Round, is_repeat_mode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
+use multibeam_model::round::{Round, is_repeat_mode};
 use multibeam_model::run::RunMode;
 use multibeam_model::{SpecState, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::cause::RecordedCause;
 use crate::layout::is_single_path_component;
 use crate::remark::Remark;
 use crate::sentences::TypedKeys;

@@ -11,7 +11,6 @@ mod target;
 #[cfg(test)]
 mod tests;
 
-use multibeam_text::count;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,6 +18,7 @@ use std::time::Duration;
 use multibeam_model::Timestamp;
 use multibeam_model::outcome::{NotRunCause, Verdict};
 use multibeam_model::status::RunStatus;
+use multibeam_text::count;
 
 pub use self::counts::SpecResultCounts;
 pub use self::failure::{FailureEnding, FailureSubject, ListedFailure};

@@ -1,7 +1,6 @@
 //! Writes the checksums of a finished run's files, and removes checksums before files are regenerated from the ledger,
 //! the run's database.
 
-use multibeam_run_format::layout::MERGED_JSON;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -13,6 +12,7 @@ use multibeam_reader::checksums::{
 use multibeam_reader::{ReadError, RunResults};
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::expected::EXPECTED_JSON;
+use multibeam_run_format::layout::MERGED_JSON;
 use multibeam_run_format::layout::{MATRIX_JUNIT, RUN_JSON, TIMELINE};
 use multibeam_run_format::triage::TRIAGE_JSON;
 use multibeam_shards::SHARD_JSON;

@@ -1,6 +1,5 @@
 //! Finds a run in a results directory, by its id or as the newest run.
 
-use multibeam_run_format::layout::MERGED_JSON;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -9,8 +8,8 @@ use multibeam_reader::{OwnRun, ReadError, RunResults, own};
 use multibeam_run_dir::{RunDirOwner, observe_phase, was_executed_in};
 use multibeam_run_format::RunJson;
 use multibeam_run_format::expected::ExpectedResults;
+use multibeam_run_format::layout::MERGED_JSON;
 use multibeam_run_format::layout::RunDirectory;
-
 use multibeam_support::error::Error;
 use multibeam_support::location::Location;
 use multibeam_support::notice::Notices;

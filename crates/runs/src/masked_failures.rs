@@ -2,13 +2,13 @@
 //! status, so it is masked when the suite exits with an error anyway, because a spec failed or the run was stopped.
 //! Such failures are detected after the run has ended, so only `triage.json` records them.
 
-use multibeam_reader::own::read_triage;
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
 use std::path::Path;
 
 use multibeam_ginkgo::report::FailedProcess;
 use multibeam_model::outcome::Verdict;
+use multibeam_reader::own::read_triage;
 use multibeam_run_format::layout::E2E_LOG;
 use multibeam_run_format::problem::Problem;
 use multibeam_run_format::run_json::FailedProcessJson;

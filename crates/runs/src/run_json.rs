@@ -1,12 +1,12 @@
 //! Composes and writes `run.json`, the summary of a run. It starts from the suite's summary, and adds whether the run
 //! was stopped, plugin results, failure causes, and certification.
 
-use multibeam_html_report::findings::HtmlReport;
 use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 
 use multibeam_ginkgo::report::GoTime;
+use multibeam_html_report::findings::HtmlReport;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_run_dir::{Activity, FinishingStep, Phase, RunDirOwner};
 use multibeam_run_format::RunJson;

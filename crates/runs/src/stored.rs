@@ -1,6 +1,5 @@
 //! Opens the ledger (the store of results) of a run whose process has exited, to generate result files from it.
 
-use multibeam_reader::own::read_triage;
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -17,6 +16,7 @@ use multibeam_model::record::RunRecord;
 use multibeam_model::tested_clusters::TestedClusters;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_reader::checksums::{COMMAND_JOB_FILE, ERROR_MARKER_FILE};
+use multibeam_reader::own::read_triage;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::memory;
 use multibeam_rt::server::serve;

@@ -1,19 +1,17 @@
 //! Writes a run's result files on demand. A command either asks the run's process to write them, or locks the directory
 //! and writes them itself.
 
-use crate::open::open_fetched;
-use multibeam_reader::own::read_triage;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use multibeam_files::files_below;
 use multibeam_proto::control::Empty;
 use multibeam_reader::checksums::CHECKSUMS_FILE;
+use multibeam_reader::own::read_triage;
 use multibeam_reader::own::{determine_run_state, is_from_other_tool};
 use multibeam_reader::{OwnRun, RunResults};
 use multibeam_run_dir::{Activity, Phase, RunDirOwner};
 use multibeam_run_format::layout::{HTML_REPORT, RunDirectory};
-
 use multibeam_support::error::Error;
 use multibeam_support::files::copy_file;
 use multibeam_support::location::Location;
@@ -27,6 +25,7 @@ use crate::coverage::collect::collect_api_coverage;
 use crate::destination::Destination;
 use crate::fetch::fetch_into_run_dir;
 use crate::grpc::served::RunClient;
+use crate::open::open_fetched;
 use crate::page::HtmlReport;
 use crate::paste::RunAt;
 use crate::stored::{OfflineLedger, is_writable};

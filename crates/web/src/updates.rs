@@ -1,7 +1,6 @@
 //! Streams live page updates as server-sent events. A `parts` event carries the HTML fragments that changed, `problem`
 //! reports an error, and `stopped` ends the stream.
 
-use multibeam_reader::Run;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -12,6 +11,7 @@ use axum::response::sse::{Event, Sse};
 use futures::future::OptionFuture;
 use futures::{StreamExt as _, stream};
 use http::HeaderMap;
+use multibeam_reader::Run;
 use multibeam_run_format::layout::HTML_REPORT;
 use multibeam_run_format::summary::{RunState, Summary};
 use multibeam_runs::list::RunListEntry;

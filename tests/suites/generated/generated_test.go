@@ -37,7 +37,7 @@ type node struct {
 	Kind string
 	Text string
 	Line int
-	// Marks has decorators, such as "Label=red", and the marks RandomName, Shuffled, Cleans, and Writes.
+	// Marks has decorators, such as "Label=red", and the marks RandomName, Shuffled, Cleans, Named, and Writes.
 	Marks []string
 	// Does has what the node does the first time, the second time, and so on. The last entry repeats.
 	Does     []string
@@ -178,7 +178,11 @@ func (n *node) declare() {
 	case "ReportBeforeSuite":
 		ReportBeforeSuite(func(ctx SpecContext, _ Report) { n.run(ctx) })
 	case "ReportAfterSuite":
-		ReportAfterSuite("sums up", n.sumUp)
+		name := "sums up"
+		if n.has("Named") {
+			name = n.Text
+		}
+		ReportAfterSuite(name, n.sumUp)
 	default:
 		panic("unknown kind " + n.Kind)
 	}

@@ -1,6 +1,5 @@
 //! Builds `run.json`, a run's summary, from its record in the ledger.
 
-use multibeam_run_format::summary::HaltCause;
 use std::time::Duration;
 
 use multibeam_ginkgo::argv::flake_attempts;
@@ -23,6 +22,7 @@ use multibeam_run_format::run_json::{
     CleanedJson, ForecastJson, LostAttemptJson, RunJson, SessionJson, SpecStateJson, SpecsJson,
     SuiteJson, TargetJson,
 };
+use multibeam_run_format::summary::HaltCause;
 use multibeam_shards::Shard;
 use multibeam_text::truncate_to_bytes;
 

@@ -1,6 +1,5 @@
 //! Tests the gRPC services for the ledger and for result files.
 
-use crate::common::*;
 use multibeam_model::command::{Change, Command, Decision, Refusal, Reply};
 use multibeam_model::link::SessionFact;
 use multibeam_model::outcome::{ProcessEnd, Verdict};
@@ -10,6 +9,8 @@ use multibeam_proto::aggregator::v1 as wire;
 use multibeam_rt::access::Peer;
 use multibeam_rt::identity::{Identity, Role};
 use tonic::Code;
+
+use crate::common::*;
 
 async fn send(
     served: &mut ServedLedger,
@@ -252,7 +253,7 @@ async fn run_json_summarizes_the_run() {
     let run: multibeam_run_format::RunJson = serde_json::from_str(&text).unwrap();
     assert_eq!((run.format, run.verdict), (1, Some(Verdict::Incomplete)));
     assert_eq!(
-        serde_json::json!(run.not_certifiable),
+        serde_json::json!(run)["notCertifiable"],
         serde_json::json!(["v1.36 / cilium: incomplete"])
     );
     let target = &run.targets[0];

@@ -1,10 +1,10 @@
 //! `multibeam bundle`: creates Certified Kubernetes submissions from run results.
 
-use multibeam_model::judgement::{Evidence, Judgement};
 use std::io::{self, Write as _};
 
 use multibeam_conformance::report::{self, Format};
 use multibeam_conformance::{Verdict, VerificationReport};
+use multibeam_model::judgement::{Evidence, Judgement};
 use multibeam_submission::bundle::{Settings, SubmissionOutcome, create_submissions};
 use serde::Serialize;
 

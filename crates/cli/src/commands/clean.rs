@@ -1,6 +1,5 @@
 //! `multibeam clean`: deletes resources left behind by earlier runs.
 
-use multibeam_model::judgement::Judgement;
 use std::io::{self, BufRead as _, IsTerminal as _};
 use std::time::Duration;
 
@@ -8,6 +7,7 @@ use futures::future::join_all;
 use multibeam_kubernetes::clean::{remove, scan_for_leftovers};
 use multibeam_kubernetes::lock::wait_if_abandoned;
 use multibeam_kubernetes::{Cluster, ClusterAccess, ClusterError, LockSettings, Timeouts};
+use multibeam_model::judgement::Judgement;
 use multibeam_runner::run_file::clusters::connection_settings;
 use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::load::load_run_file;

@@ -1,12 +1,12 @@
 //! `multibeam verify`: checks results against the rules for Certified Kubernetes.
 
-use multibeam_model::judgement::{Evidence, Judgement};
 use std::path::Path;
 
 use multibeam_conformance::report::{self, Format};
 use multibeam_conformance::{
     PullRequest, Request, Verdict, VerificationReport, claimed_release, input,
 };
+use multibeam_model::judgement::{Evidence, Judgement};
 use multibeam_submission::evidence::{
     check_urls, expand_result_paths, keep_conformance_results, verify_for_certification,
     verify_run_checksums,

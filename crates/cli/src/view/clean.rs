@@ -1,6 +1,5 @@
 //! The output of `multibeam clean`, as text and as JSON.
 
-use multibeam_model::judgement::Evidence;
 use std::io::{self, Write};
 
 use jiff::Timestamp;
@@ -8,6 +7,7 @@ use multibeam_kubernetes::CleanupReport;
 use multibeam_kubernetes::clean::{Leftover, LeftoverScan};
 use multibeam_kubernetes::cleanup::{CleanupEntry, LeftoverKind};
 use multibeam_kubernetes::{ClusterError, LockError};
+use multibeam_model::judgement::Evidence;
 use multibeam_runner::run_file::clusters::strip_cluster_prefix;
 use serde::Serialize;
 

@@ -3,7 +3,6 @@
 //! A `Series` holds the runs of one target. The `GateReport` says whether the CI job passes. In that report, `digest`
 //! summarizes recent changes, and `gaps` lists missing results, such as specs that stopped running.
 
-use multibeam_model::judgement::Evidence;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
@@ -14,6 +13,7 @@ use multibeam_grid::{
     TestDigest,
 };
 use multibeam_model::Timestamp;
+use multibeam_model::judgement::Evidence;
 
 use crate::terminal::{
     Line, Role, Style, count, elapsed_between, pad, sanitize_line, short_duration,

@@ -65,8 +65,7 @@ async fn the_doctor_says_whether_clusters_are_ready() {
 
 #[tokio::test]
 async fn a_read_that_fails_is_a_gap_unless_it_is_forbidden() {
-    let home = tempfile::tempdir().unwrap();
-    for (resource, code, reason, expected) in [
+    let cases = [
         ("/nodes", 500, "InternalError", 2),
         ("/pods", 500, "InternalError", 2),
         ("/nodes", 404, "NotFound", 2),
@@ -79,7 +78,10 @@ async fn a_read_that_fails_is_a_gap_unless_it_is_forbidden() {
         ("/apis", 404, "NotFound", 2),
         ("/nodes", 403, "Forbidden", 0),
         ("/pods", 403, "Forbidden", 0),
-    ] {
+    ];
+    // Most of the time goes to waits between retries.
+    let checks = cases.map(|(resource, code, reason, expected)| async move {
+        let home = tempfile::tempdir().unwrap();
         let (server, kubeconfig) = cluster(&["a", "b"]).await;
         server.on(move |request, _| {
             request.path.ends_with(resource).then(|| Reply::failure(code, reason, "no"))
@@ -87,7 +89,8 @@ async fn a_read_that_fails_is_a_gap_unless_it_is_forbidden() {
         let (status, out, _) = run_cli(home.path(), &["doctor", "--kubeconfig", &kubeconfig]).await;
         assert!(status == expected && out.contains("inconclusive"), "{resource} {code}");
         assert_eq!(out.contains("use credentials"), code == 403);
-    }
+    });
+    futures::future::join_all(checks).await;
 }
 
 #[tokio::test]

@@ -1,15 +1,17 @@
 //! The wording of test states and of the CI gate's verdicts, shared by all output formats of the test history
 //! (`multibeam grid`).
 
-use crate::digest::RerunDigest;
-use crate::new_failures::NewFailureGroup;
-use multibeam_html::document::Phrase;
-use multibeam_model::judgement::Evidence;
-use multibeam_run_format::cause::Cause;
 use std::collections::BTreeSet;
 use std::fmt;
 
 use jiff::Timestamp;
+use multibeam_html::document::Phrase;
+use multibeam_model::judgement::Evidence;
+use multibeam_run_format::cause::Cause;
+
+use crate::digest::RerunDigest;
+use crate::new_failures::NewFailureGroup;
+
 pub use multibeam_compare::show::words::format_times;
 use multibeam_text::count;
 use multibeam_text::{join_with_and, plural};

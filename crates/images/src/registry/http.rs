@@ -1,10 +1,10 @@
 //! The HTTP client for a registry and the hosts that it redirects to.
 
-use multibeam_trust::proxy::{check_proxy, reqwest_proxy};
 use std::time::Duration;
 
 use bytes::Bytes;
 use multibeam_text::root_cause;
+use multibeam_trust::proxy::{check_proxy, reqwest_proxy};
 use reqwest::header::{AUTHORIZATION, HeaderName, HeaderValue, LOCATION};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Method, RequestBuilder, Response, Url};

@@ -1,13 +1,13 @@
 //! Builds a [`Run`] from Multibeam's `run.json` summary and Ginkgo reports, which may come from files or from the
 //! ledger (a run's on-disk event log).
 
-use multibeam_run_format::context::SHARD_LABEL;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::Path;
 
 use multibeam_model::outcome::{SpecState, Verdict};
 use multibeam_model::spec_text::collapse_white_space;
+use multibeam_run_format::context::SHARD_LABEL;
 use multibeam_run_format::layout::REPORT_JSON;
 use multibeam_run_format::run_json::{RunJson, TargetJson, timestamp_from_go};
 use multibeam_run_format::summary::Interruption;

@@ -17,7 +17,6 @@
 //! [`execute`] calls steps 2 and 3, and [`run_in_this_process`] or [`run_on_service`] the others.
 //! docs/internals/architecture.md has the phases of these steps, and what happens to a test during step 5.
 
-use multibeam_reader::own::read_triage;
 use std::future::{pending, ready};
 
 use futures::future::OptionFuture;
@@ -26,6 +25,7 @@ use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_reader::RunResults;
 use multibeam_reader::checksums::ERROR_MARKER_FILE;
+use multibeam_reader::own::read_triage;
 use multibeam_run_dir::{Activity, FinishingStep, Phase, RunDirOwner};
 use multibeam_run_format::RunJson;
 use multibeam_run_format::layout::RunDirectory;

@@ -1,13 +1,13 @@
 //! Triage, the last steps of a run: classifies its failures as known, flaky, or consistent, which may include retrying
 //! failed specs. The reports are written first, so they survive if the job is killed.
 
-use multibeam_reader::own::read_triage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::RunResults;
+use multibeam_reader::own::read_triage;
 use multibeam_run_dir::{FinishingStep, RunDirOwner};
 use multibeam_run_format::problem::{Problem, ProblemKind};
 use multibeam_run_format::triage::{Triage, UncheckedSkips};

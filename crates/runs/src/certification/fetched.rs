@@ -1,10 +1,10 @@
 //! Decides whether a run can be certified whose files are on a coordinator. That knows only whether certification was
 //! requested.
 
-use multibeam_html_report::findings::CertificationAnswer;
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use multibeam_html_report::findings::CertificationAnswer;
 use multibeam_run_format::RunJson;
 use multibeam_run_format::layout::{E2E_LOG, JUNIT, REQUIRED_TESTS};
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};

@@ -1,16 +1,15 @@
 //! The HTML report of a Multibeam run that is inside of an archive or a directory. Its `run.json` says how it ended,
 //! which the result files of its targets do not.
 
-use multibeam_html_report::page::render_report;
 use std::path::Path;
 
+use multibeam_html_report::page::render_report;
 use multibeam_reader::unpack::UnpackedRuns;
 use multibeam_reader::{OwnRun, ReadError, RunLocationKind};
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_support::error::Error;
 
 use super::run_data;
-
 use crate::paste::RunAt;
 
 /// Renders the report of the only Multibeam run in `path`, if there are no other results, or if it is incomplete.

@@ -1,9 +1,9 @@
 //! Reads the options of runs that were stored without an `options.json`.
 
-use multibeam_support::error::Error;
 use std::path::PathBuf;
 
 use multibeam_run_format::layout::RunDirectory;
+use multibeam_support::error::Error;
 use multibeam_support::files::{MAX_TEXT, read_limited};
 use serde::Deserialize;
 

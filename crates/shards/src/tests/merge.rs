@@ -351,7 +351,7 @@ fn a_matrix_is_sorted_into_targets() {
     );
     assert_eq!(sessions, [(2, "t-cilium-1.20-kind-shard-1"), (3, "t-cilium-1.20-kind-shard-2")]);
     assert_eq!(
-        serde_json::json!(merged.not_certifiable),
+        serde_json::json!(merged)["notCertifiable"],
         serde_json::json!(["t-cilium/1.20: failed"])
     );
 }

@@ -87,19 +87,22 @@ fn the_first_line_names_a_context_that_was_taken_by_default() {
     // The run fails at its first request, so the line has to precede that.
     let mut dead = lab.cluster("dead");
     dead.die();
-    let run = |clusters: &[&Cluster<'_>], args: &[&str]| {
+    let start = |clusters: &[&Cluster<'_>], args: &[&str]| {
         let mut command = multibeam(&scratch, clusters, &[&["run"], args].concat());
         command.env("KUBECONFIG", &dead.kubeconfig);
-        Program::start(command).wait().expect(4)
+        Program::start(command)
     };
-    for args in [["--mode=quick", "--json"], ["--focus=a", "--detach"], ["--plugin", "p.yaml"]] {
-        let output = run(&[], &args);
+    // They all wait for the cluster at the same time.
+    let named = start(&[&dead], &["--mode=quick"]);
+    let unnamed = [["--mode=quick", "--json"], ["--focus=a", "--detach"], ["--plugin", "p.yaml"]];
+    for run in unnamed.map(|args| start(&[], &args)) {
+        let output = run.wait().expect(4);
         let first = output.stderr.lines().next().unwrap();
         assert!(first.starts_with("using kubectl's current context lab (http"), "{first}");
         assert!(first.ends_with("), because no cluster was named"), "{first}");
         assert_eq!(output.stdout, "");
     }
-    let named = run(&[&dead], &["--mode=quick"]).stderr;
+    let named = named.wait().expect(4).stderr;
     assert!(!named.contains("current context"), "{named}");
 
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES)).target("t", &["staging"]);

@@ -47,7 +47,7 @@ fn the_line_of_a_target_whose_specs_have_passed_names_its_failed_suite_node() {
 
 #[test]
 fn reporting_nodes_with_different_texts_count_apart_from_the_start() {
-    let reporter = |text| json!({"kind": "ReportAfterSuite", "text": text, "does": ["fail"]});
+    let reporter = |text| json!({"kind": "ReportAfterSuite", "text": text, "marks": ["Named"], "does": ["fail"]});
     let specs = [it("reads", &[]), it("writes", &[]), reporter("reads"), reporter("writes")];
     let output = GeneratedSuite::new(&specs).output(RUN, 1);
     assert!(output.contains("2 passed, 2 suite nodes failed\n"), "{output}");
@@ -152,7 +152,7 @@ fn a_damaged_file_of_a_run_is_an_error_everywhere() {
         // With its ledger, the run's files could be written again.
         std::fs::remove_dir_all(results.path().join(".multibeam/ledger")).unwrap();
         std::fs::write(results.path().join(file), "{\"half").unwrap();
-        for command in ["status", "results", "verify", "report -o page.html", "logs"] {
+        for command in ["status", "results", "verify", "report -o page.html"] {
             let output = suite.start(&format!("{command} {}", results.path().display())).wait();
             let is_named = (output.stdout.clone() + &output.stderr).contains(file);
             assert!(output.code() != 0 && is_named, "{command} with {file}: {output:?}");

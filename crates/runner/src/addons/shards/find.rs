@@ -1,6 +1,5 @@
 //! Searches directories and archives for the runs of sharded CI jobs, so that their results can be merged.
 
-use multibeam_run_format::layout::MERGED_JSON;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -14,6 +13,7 @@ use multibeam_reader::plugins::read_plugin_records;
 use multibeam_reader::unpack::{MAX_NESTED_ARCHIVES, Unpacker, has_archive_extension};
 use multibeam_reader::{ReadError, RunResults};
 use multibeam_run_format::expected::MatrixScope;
+use multibeam_run_format::layout::MERGED_JSON;
 use multibeam_run_format::layout::{RUN_JSON, RunDirectory};
 use multibeam_shards::command::{LocatedCommandRecord, assess_commands};
 use multibeam_shards::merge::Job;

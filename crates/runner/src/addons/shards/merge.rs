@@ -1,6 +1,5 @@
 //! Merges the results of several CI jobs into one run.
 
-use multibeam_run_format::layout::MERGED_JSON;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
@@ -11,8 +10,8 @@ use multibeam_durations::{History, Labels, file};
 use multibeam_reader::{OwnRun, RunResults, own};
 use multibeam_run_dir::RunDirOwner;
 use multibeam_run_format::expected::{ExpectedResults, MatrixScope};
+use multibeam_run_format::layout::MERGED_JSON;
 use multibeam_run_format::layout::{HTML_REPORT, RunDirectory, TIMELINE};
-
 use multibeam_run_format::triage::Triage;
 use multibeam_run_format::{Remark, RunJson};
 use multibeam_runs::history::import_spec_durations;

@@ -1,8 +1,6 @@
 //! The output step of `multibeam merge`: writes one set of reports for each target from the results of several CI jobs,
 //! and copies the jobs' other files into the merged run.
 
-use multibeam_reader::own::read_triage;
-use multibeam_run_format::layout::MERGED_JSON;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -10,8 +8,10 @@ use multibeam_files::{WalkError, walk};
 use multibeam_ginkgo::render::{ReportDialect, ReportSource, console};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_reader::checksums::{CHECKSUMS_FILE, COMMAND_JOB_FILE};
+use multibeam_reader::own::read_triage;
 use multibeam_run_format::context::SHARD_DIRECTORY_PREFIX;
 use multibeam_run_format::expected::EXPECTED_JSON;
+use multibeam_run_format::layout::MERGED_JSON;
 use multibeam_run_format::layout::{
     E2E_LOG, HTML_REPORT, MATRIX_JUNIT, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE,
     is_single_path_component,

@@ -182,6 +182,8 @@ impl Case {
         let site = system.as_ref().map_or(String::new(), |system| system.user_args(&[]).join(" "));
         suite.scratch.write("run.yaml", &self.file(&suite).text());
         suite.output(&format!("run -f run.yaml {site}"), 0);
+        // On services, the ids of two runs that start in the same second are in any order.
+        let healthy = suite.results().run();
         suite.scratch.write("suite.json", &marked.read("suite.json"));
         let mut run = suite.start(&format!("run -f run.yaml {site}"));
         let outputs = Outputs { case: self, suite: &suite, markers };
@@ -208,7 +210,7 @@ impl Case {
             }
         }
         let summary = run.wait().stdout;
-        let results = suite.scratch.runs().pop().unwrap();
+        let results = suite.scratch.runs().into_iter().find(|run| run.run() != healthy).unwrap();
         outputs.check_summary("run", &summary);
         outputs.check_files(&results);
         outputs.check_commands(&results.run(), &site);

@@ -252,10 +252,7 @@ fn slow_the_last_lines_of_the_log_come_when_the_run_has_ended() {
         (
             "rm state/multibeam/current/*/run.json; sonobuoy logs -p sonobuoy | tee log",
             0,
-            &[
-                r#"time="[^"]+" level=error msg="the run has stopped before its end.*"#,
-                NOW_BLOCKING,
-            ],
+            &[r#"time="[^"]+" level=error msg=".*run.json: No such file.*"#, NOW_BLOCKING],
         ),
         ("grep 'Results available' log", 1, &[]),
     ]);

@@ -56,7 +56,10 @@ fn slow_findings_with_a_large_unknown_key_take_little_memory() {
     let run = suite.results();
     std::fs::remove_file(run.path().join("checksums.sha256")).unwrap();
     // As a tree, these 16 MB would take 700 MB.
-    let text = format!(r#"{{"format":1,"x":[{}0]}}"#, "[0],".repeat(4_000_000));
+    let text = format!(
+        r#"{{"format":1,"alone":[],"repeated":[],"notes":null,"x":[{}0]}}"#,
+        "[0],".repeat(4_000_000)
+    );
     std::fs::write(run.path().join("triage.json"), text).unwrap();
     let mut limited = suite
         .scratch
