@@ -26,6 +26,11 @@ const REPLACED_FLAGS: [&str; 13] = [
     "report-prefix",
 ];
 
+/// Suite nodes and the tests of plugins cannot be run alone, and a shell argument cannot contain NUL.
+pub(crate) fn can_run_alone(test: &Test) -> bool {
+    test.role == TestRole::Test && !is_plugin_test(&test.name) && !test.name.contains('\0')
+}
+
 /// The command that runs one spec of a target with the run's seed and arguments: `e2e.test` for Kubernetes, and `ginkgo`
 /// in the suite's directory for any other. `None` for anything but a spec, and if the target's report was not read.
 pub fn plain_command(
@@ -34,8 +39,7 @@ pub fn plain_command(
     results: &TargetRun,
     test: &Test,
 ) -> Option<String> {
-    // A shell argument cannot contain NUL.
-    if test.role != TestRole::Test || is_plugin_test(&test.name) || test.name.contains('\0') {
+    if !can_run_alone(test) {
         return None;
     }
     let description = &results.suites.first()?.suite_description;

@@ -59,30 +59,36 @@ pub async fn open_run(
     depth: Depth,
     notices: &Notices,
 ) -> Result<OpenedRun, Error> {
-    let open = |access| async move {
-        match access {
-            RunAccess::Service(client) | RunAccess::Running(_, client) => {
-                from_coordinator(&client, depth).await
-            }
-            RunAccess::Starting(run) => {
-                let starting = Summary {
-                    run: run.name(),
-                    state: RunState::Starting,
-                    started: now(),
-                    ..Summary::default()
-                };
-                Ok(OpenedRun::without_files(starting))
-            }
-            RunAccess::Finishing(run, step) => {
-                Ok(OpenedRun { step: Some(step), ..OpenedRun::in_directory(&run)? })
-            }
-            RunAccess::Idle(run) if depth == Depth::Full && was_executed_in(&run) => {
-                open_idle(&run, notices).await
-            }
-            RunAccess::Idle(run) => OpenedRun::in_directory(&run),
+    access.retry_on_phase_change(notices, |access| open_in_phase(access, depth, notices)).await
+}
+
+/// Opens a run, or fails if it is no longer in the phase of `access`.
+pub(crate) async fn open_in_phase(
+    access: RunAccess,
+    depth: Depth,
+    notices: &Notices,
+) -> Result<OpenedRun, Error> {
+    match access {
+        RunAccess::Service(client) | RunAccess::Running(_, client) => {
+            from_coordinator(&client, depth).await
         }
-    };
-    access.retry_on_phase_change(notices, open).await
+        RunAccess::Starting(run) => {
+            let starting = Summary {
+                run: run.name(),
+                state: RunState::Starting,
+                started: now(),
+                ..Summary::default()
+            };
+            Ok(OpenedRun::without_files(starting))
+        }
+        RunAccess::Finishing(run, step) => {
+            Ok(OpenedRun { step: Some(step), ..OpenedRun::in_directory(&run)? })
+        }
+        RunAccess::Idle(run) if depth == Depth::Full && was_executed_in(&run) => {
+            open_idle(&run, notices).await
+        }
+        RunAccess::Idle(run) => OpenedRun::in_directory(&run),
+    }
 }
 
 impl OpenedRun {
@@ -214,7 +220,7 @@ async fn from_ledger(dir_lock: &RunDirOwner, notices: &Notices) -> Result<Opened
 }
 
 /// Adds the `multibeam run --resume` command to the summary, if the run can be resumed from this directory.
-fn with_resume_command(
+pub fn with_resume_command(
     mut summary: Summary<'static>,
     directory: &RunDirectory,
 ) -> Summary<'static> {

@@ -16,7 +16,7 @@ use crate::certification::fetched::fetch_is_certifiable;
 use crate::certification::record_certification_answers;
 use crate::find::find_run_directory;
 use crate::grpc::served::RunClient;
-use crate::open::{Depth, OpenedRun, fetch_live_summary, open_run};
+use crate::open::{Depth, OpenedRun, fetch_live_summary, open_in_phase, open_run};
 
 /// Requests a run's status from the coordinator, in the form that event streams start with.
 ///
@@ -36,7 +36,7 @@ pub async fn open_with_certification(
     notices: &Notices,
 ) -> Result<OpenedRun, Error> {
     let open = |access: RunAccess| async move {
-        let mut opened = open_run(access.clone(), Depth::Full, notices).await?;
+        let mut opened = open_in_phase(access.clone(), Depth::Full, notices).await?;
         if let Some(own) = &opened.own {
             // A summary from the ledger has just been verified.
             if opened.step.is_some() || !RunDirectory::at(&own.files.directory).ledger().is_dir() {

@@ -196,13 +196,8 @@ fn copy_non_ledger_files(
     let to = dir_lock.path();
     fs::create_dir_all(to)?;
     remove_regenerated_checksums(dir_lock, &summary.run)?;
-    let copy_result = match read_triage(run_dir) {
-        Ok(original) => triage::triage_file::write_triage(dir_lock, summary, original),
-        // The failure classification is unreadable. The reports can still be generated, but mark the classification as
-        // unfinished so that the CI job does not count as passed.
-        Err(_) => triage::triage_file::reset_triage(dir_lock, true),
-    };
-    copy_result.map_err(io::Error::other)?;
+    let triage = read_triage(run_dir).map_err(io::Error::other)?;
+    triage::triage_file::write_triage(dir_lock, summary, triage).map_err(io::Error::other)?;
     // Verify the originals first, because the copies get new checksums.
     verify_plugin_checksums(run_dir).map_err(io::Error::other)?;
     // Without these files, `multibeam merge` would not know that the run's job has failed.

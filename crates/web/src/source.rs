@@ -25,7 +25,7 @@ use multibeam_runs::list::{RunListEntry, list_remote_run_summaries, list_run_sum
 use multibeam_runs::log::{SpecLogFilter, rebuild_log_from_files};
 use multibeam_runs::paste::RunAt;
 
-use multibeam_runs::open::{Depth, fetch_into, generate_into, open_run};
+use multibeam_runs::open::{Depth, fetch_into, generate_into, open_run, with_resume_command};
 use multibeam_runs::stored::OfflineLedger;
 use multibeam_runs::{files as run_files, page};
 use multibeam_support::cache;
@@ -115,7 +115,7 @@ impl WebDataSource {
             let scratch = private_temp_dir(&cache::directory(&self.notices))?;
             let own = generate_into(directory, scratch.path(), &self.notices).await?;
             let tests = tokio::task::block_in_place(|| own.files.read());
-            return Ok((open_run(access, Depth::Full, &self.notices).await?.summary, tests));
+            return Ok((with_resume_command(own.summary(), directory), tests));
         }
         let opened = open_run(access, Depth::Glance, &self.notices).await?;
         let tests = tokio::task::block_in_place(|| opened.own.map(|own| own.files.read()));

@@ -94,15 +94,11 @@ async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<LiveDo
             Ok(runs::document(&runs, now(), &website.urls))
         }
         LivePage::Run(id) => {
-            let mut summary = website.source.summary(id).await?;
-            let mut results = Run::default();
-            if !summary.is_testing() {
-                let id = id.clone();
-                (summary, results) = website
-                    .run_exclusive(|website| async move { website.source.results(&id).await })
-                    .await?;
+            let summary = website.source.summary(id).await?;
+            if summary.is_testing() {
+                return Ok(run::document(&summary, &Run::default(), now(), &website.urls));
             }
-            Ok(run::document(&summary, &results, now(), &website.urls))
+            document_with_results(website, id).await
         }
         LivePage::Log(id, filter) => {
             // A spec that finishes in between is then in the log.
@@ -111,6 +107,14 @@ async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<LiveDo
             Ok(log.document(&summary, website.source.run_location(), &website.urls))
         }
     }
+}
+
+/// The page of a run whose specs are no longer running.
+async fn document_with_results(website: &Arc<Website>, run: &str) -> Result<LiveDocument, Error> {
+    let run = run.to_owned();
+    let (summary, results) =
+        website.run_exclusive(|website| async move { website.source.results(&run).await }).await?;
+    Ok(run::document(&summary, &results, now(), &website.urls))
 }
 
 fn event(name: &str, data: &Value) -> Event {
@@ -167,7 +171,7 @@ impl Watcher {
                 return Ok(run::document(&summary, &Run::default(), now(), &self.website.urls));
             }
             Some((cached, page)) if cached == summary => page,
-            _ => document(&self.website, &self.live_page).await?,
+            _ => document_with_results(&self.website, run).await?,
         };
         self.cached_final_page = Some((summary, page.clone()));
         Ok(page)

@@ -10,7 +10,6 @@ use multibeam_html::{
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::attempt::Attempt;
 use multibeam_reader::output::{AttemptText, Event, Log};
-use multibeam_reader::plugins::is_plugin_test;
 use multibeam_reader::{Outcome, TargetRun, Test, TestRole};
 use multibeam_run_format::cause::Cause;
 use multibeam_text::release::upstream_release;
@@ -20,7 +19,7 @@ use super::evidence;
 use crate::input::ReportInput;
 use crate::page::budget::SizeBudget;
 use crate::page::formatting::{describe_failed_step, format_duration, format_time, state_of};
-use crate::plain_command::plain_command;
+use crate::plain_command::{can_run_alone, plain_command};
 use crate::source;
 
 /// The fewest bytes that an attempt, or one of its failures, gets. Those that do not fit are left out.
@@ -255,21 +254,22 @@ impl<'a> Details<'a> {
 
     /// The shell commands that rerun a spec and print its log.
     fn commands(&self, index: usize, test: &Test) -> Markup {
-        // Suite nodes and plugin tests cannot be run individually, and a shell argument cannot contain NUL.
-        if test.role != TestRole::Test || is_plugin_test(&test.name) || test.name.contains('\0') {
+        if !can_run_alone(test) {
             return html! {};
         }
         let results = &self.run.results.targets[index];
-        let plain = self
-            .run
-            .record()
-            .and_then(|run| plain_command(run, &run.targets[index], results, test));
+        let plain = match self.run.record() {
+            Some(run) if test.has_failed() => {
+                plain_command(run, &run.targets[index], results, test)
+            }
+            _ => None,
+        };
         html! {
             @if let Some(commands) = &self.run.commands {
                 @if test.has_failed() { (command_block("Rerun this spec", &commands.rerun_spec(&test.name))) }
                 (command_block("Show the full log", &commands.log_of(&test.name)))
             }
-            @if let (true, Some(plain)) = (test.has_failed(), plain) { (command_block("Run it without Multibeam", &plain)) }
+            @if let Some(plain) = plain { (command_block("Run it without Multibeam", &plain)) }
         }
     }
 }
