@@ -18,6 +18,7 @@ use multibeam_proto::aggregator::v1::Chunk;
 use multibeam_proto::aggregator::v1::group_server::GroupServer;
 use multibeam_proto::aggregator::v1::ledger_server::LedgerServer;
 use multibeam_proto::aggregator::v1::results_server::ResultsServer;
+use multibeam_text::with_hint;
 use tonic::Status;
 use tonic::service::Routes;
 
@@ -107,9 +108,10 @@ fn chunk(data: bytes::Bytes) -> Chunk {
 /// `Unavailable`. The details of internal errors are logged, but not sent to the client.
 fn ledger_error_to_status(error: &LedgerError) -> Status {
     match error {
-        LedgerError::Command(_) => Status::invalid_argument(
-            "a command cannot be read (hint: use the same version of multibeam everywhere)",
-        ),
+        LedgerError::Command(_) => Status::invalid_argument(with_hint(
+            "a command cannot be read",
+            "use the same version of multibeam everywhere",
+        )),
         LedgerError::TooLarge { .. } => Status::invalid_argument(error.to_string()),
         LedgerError::Forbidden { .. } => Status::permission_denied(error.to_string()),
         LedgerError::Format { .. } => Status::failed_precondition(error.to_string()),

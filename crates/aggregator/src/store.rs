@@ -26,6 +26,8 @@ mod standalone;
 use std::io;
 use std::path::PathBuf;
 
+use multibeam_text::Hinted;
+
 pub(crate) use self::backup::LiveBackup;
 pub use self::backup::{backup, restore};
 pub use self::check::{Report, Summary, check};
@@ -40,10 +42,10 @@ pub(crate) use self::replacement::Replacement;
 pub use self::standalone::{SingleMemberGroup, recover_as_single_member};
 
 /// The store cannot be used.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum StoreError {
     /// A file operation failed.
-    #[error("cannot {action} {}", path.display())]
+    #[message("cannot {action} {}", path.display())]
     Io {
         /// The operation that failed.
         action: &'static str,
@@ -54,21 +56,18 @@ pub enum StoreError {
         source: io::Error,
     },
     /// Another process uses the directory.
-    #[error(
-        "another multibeam has the ledger in {} open (hint: stop it, or give this one another \
-         directory)",
-        dir.display()
-    )]
+    #[message("another multibeam has the ledger in {} open", dir.display())]
+    #[hint("stop it, or give this one another directory")]
     Locked {
         /// The directory.
         dir: PathBuf,
     },
     /// The directory was written by an older version.
-    #[error(
-        "outdated data format {found} in {}, this version reads format {expected} (hint: finish the run with \
-         the version that started it, or use a new directory)",
+    #[message(
+        "outdated data format {found} in {}, this version reads format {expected}",
         dir.display()
     )]
+    #[hint("finish the run with the version that started it, or use a new directory")]
     Outdated {
         /// The directory.
         dir: PathBuf,
@@ -78,11 +77,11 @@ pub enum StoreError {
         expected: u32,
     },
     /// The directory was written by a newer version.
-    #[error(
-        "data format {found} in {} is newer than {expected}, the newest this version reads \
-         (hint: upgrade multibeam)",
+    #[message(
+        "data format {found} in {} is newer than {expected}, the newest this version reads",
         dir.display()
     )]
+    #[hint("upgrade multibeam")]
     Newer {
         /// The directory.
         dir: PathBuf,
@@ -92,28 +91,24 @@ pub enum StoreError {
         expected: u32,
     },
     /// The directory is not empty, but holds no ledger.
-    #[error(
-        "{} is not empty and contains no ledger (hint: choose a new or an empty directory)",
-        dir.display()
-    )]
+    #[message("{} is not empty and contains no ledger", dir.display())]
+    #[hint("choose a new or an empty directory")]
     Foreign {
         /// The directory.
         dir: PathBuf,
     },
     /// There is no ledger in the directory.
-    #[error(
-        "{} contains no ledger (hint: name the directory that `multibeam aggregator` has as --data)",
-        dir.display()
-    )]
+    #[message("{} contains no ledger", dir.display())]
+    #[hint("name the directory that `multibeam aggregator` has as --data")]
     NoLedger {
         /// The directory.
         dir: PathBuf,
     },
     /// The stored data is corrupt.
-    #[error(
-        "the ledger in {} is damaged: {what} (hint: in a group, remove this member and add a new one \
-         with another number; restore a single aggregator from a backup)",
-        dir.display()
+    #[message("the ledger in {} is damaged: {what}", dir.display())]
+    #[hint(
+        "in a group, remove this member and add a new one with another number; restore a single aggregator from a \
+         backup"
     )]
     Damaged {
         /// The directory.
@@ -122,20 +117,15 @@ pub enum StoreError {
         what: String,
     },
     /// There is no space left on the disk of the directory.
-    #[error(
-        "no space is left for {} (hint: free some and start again; nothing that was acknowledged is \
-         lost)",
-        dir.display()
-    )]
+    #[message("no space is left for {}", dir.display())]
+    #[hint("free some and start again; nothing that was acknowledged is lost")]
     DiskFull {
         /// The directory.
         dir: PathBuf,
     },
     /// The directory is already initialized.
-    #[error(
-        "{} belongs to node {} of group {:?} (hint: give every node a directory of its own)",
-        dir.display(), identity.node, identity.group
-    )]
+    #[message("{} belongs to node {} of group {:?}", dir.display(), identity.node, identity.group)]
+    #[hint("give every node a directory of its own")]
     Founded {
         /// The directory.
         dir: PathBuf,
@@ -143,7 +133,8 @@ pub enum StoreError {
         identity: Identity,
     },
     /// A request violated the contract of [`Disk`], which is a bug in the caller.
-    #[error("the ledger in {} got an invalid request: {what} (hint: please report this)", dir.display())]
+    #[message("the ledger in {} got an invalid request: {what}", dir.display())]
+    #[hint("please report this")]
     Unfit {
         /// The directory.
         dir: PathBuf,
@@ -151,34 +142,35 @@ pub enum StoreError {
         what: String,
     },
     /// An earlier operation failed and left the disk's contents uncertain, so the store must be reopened.
-    #[error("the ledger in {} failed earlier (hint: restart the aggregator)", dir.display())]
+    #[message("the ledger in {} failed earlier", dir.display())]
+    #[hint("restart the aggregator")]
     Broken {
         /// The directory.
         dir: PathBuf,
     },
     /// No node has ever used the directory.
-    #[error("{} has never been used by an aggregator (hint: is it the right directory?)", dir.display())]
+    #[message("{} has never been used by an aggregator", dir.display())]
+    #[hint("is it the right directory?")]
     Fresh {
         /// The directory.
         dir: PathBuf,
     },
     /// The directory is not empty.
-    #[error("{} is not empty (hint: restore into a new directory)", dir.display())]
+    #[message("{} is not empty", dir.display())]
+    #[hint("restore into a new directory")]
     NotEmpty {
         /// The directory.
         dir: PathBuf,
     },
     /// A restore was interrupted.
-    #[error(
-        "a restore into {} was not finished (hint: remove what is in it and restore again)",
-        dir.display()
-    )]
+    #[message("a restore into {} was not finished", dir.display())]
+    #[hint("remove what is in it and restore again")]
     Unfinished {
         /// The directory.
         dir: PathBuf,
     },
     /// The node cannot be converted into a single-member Raft group.
-    #[error("the node of {} cannot continue alone: {what}", dir.display())]
+    #[message("the node of {} cannot continue alone: {what}", dir.display())]
     Alone {
         /// The directory.
         dir: PathBuf,
@@ -186,7 +178,7 @@ pub enum StoreError {
         what: String,
     },
     /// A backup cannot be restored for this node.
-    #[error("the backup's group has no member {node}, only {members}")]
+    #[message("the backup's group has no member {node}, only {members}")]
     NoMember {
         /// The number that was asked for.
         node: u64,
@@ -194,7 +186,7 @@ pub enum StoreError {
         members: String,
     },
     /// A backup cannot be written or read.
-    #[error("cannot {action} the backup")]
+    #[message("cannot {action} the backup")]
     Backup {
         /// The operation that failed.
         action: &'static str,
@@ -203,16 +195,15 @@ pub enum StoreError {
         source: io::Error,
     },
     /// The input of a restore is not a backup, or not a complete one.
-    #[error("this is not a complete backup: {what} (hint: use another copy of it)")]
+    #[message("this is not a complete backup: {what}")]
+    #[hint("use another copy of it")]
     BadBackup {
         /// A description of the problem.
         what: String,
     },
     /// The backup was written by another version.
-    #[error(
-        "backup format {found} is not {expected}, the one this version reads (hint: use the \
-         version of multibeam that wrote it)"
-    )]
+    #[message("backup format {found} is not {expected}, the one this version reads")]
+    #[hint("use the version of multibeam that wrote it")]
     BackupFormat {
         /// The format found.
         found: u32,
@@ -220,6 +211,6 @@ pub enum StoreError {
         expected: u32,
     },
     /// The storage engine failed while the store was in use.
-    #[error("the ledger's storage failed")]
+    #[message("the ledger's storage failed")]
     Engine(#[source] Box<dyn std::error::Error + Send + Sync>),
 }

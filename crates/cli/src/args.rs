@@ -63,6 +63,7 @@ pub use images::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, Im
 pub use location::{RunLocation, TlsArgs};
 pub use merge::{MergeArgs, ShardArgs};
 pub use mode::ModeArg;
+use multibeam_text::format_hint;
 pub use pki::{PkiArgs, PkiCommand, RoleArg};
 pub use plugins::PluginArgs;
 pub use pods::PodArgs;
@@ -252,7 +253,7 @@ pub(crate) fn did_you_mean(error: &clap::Error) -> Option<String> {
     };
     let is_file = [".yaml", ".yml"].iter().any(|extension| argument.ends_with(extension));
     (is_file && !argument.starts_with('-'))
-        .then(|| format!("(hint: did you mean `-f {argument}`?)"))
+        .then(|| format_hint(format!("did you mean `-f {argument}`?")))
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use multibeam_reader::ReadError;
 use multibeam_run_format::ExportError;
 use multibeam_runs::fetch::FetchError;
 use multibeam_support::error::ErrorKind;
-use multibeam_text::format_error_chain;
+use multibeam_text::{format_error_chain, format_hint};
 use tonic::Status;
 
 use crate::terminal::{OutputError, diagnostic_styles, print_stderr, sanitize_lines};
@@ -190,7 +190,7 @@ impl fmt::Display for Failure {
             writeln!(f, "{context}:")?;
         }
         writeln!(f, "error: {message}")?;
-        hints.iter().try_for_each(|hint| writeln!(f, "  (hint: {hint})"))
+        hints.iter().try_for_each(|hint| writeln!(f, "  {}", format_hint(hint)))
     }
 }
 

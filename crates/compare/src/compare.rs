@@ -10,6 +10,7 @@ use multibeam_reader::Run;
 use multibeam_reader::message::Likeness;
 use multibeam_run_format::cause::Cause;
 use multibeam_run_format::summary::SpecResultCounts;
+use multibeam_text::Hinted;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
@@ -22,20 +23,21 @@ use table::OutcomeTable;
 pub const FORMAT: u32 = 1;
 
 /// Why runs cannot be compared.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum CompareError {
     /// There is nothing to compare.
-    #[error("expected a run with at least one target")]
+    #[message("expected a run with at least one target")]
     NoTarget,
     /// A run was given twice.
-    #[error("run {run} is given twice (hint: a run cannot be an earlier run of itself)")]
+    #[message("run {run} is given twice")]
+    #[hint("a run cannot be an earlier run of itself")]
     SameRun {
         /// The run.
         run: String,
     },
     /// A run has two targets with the same name.
-    #[error("run {run} has two targets named {target}")]
+    #[message("run {run} has two targets named {target}")]
     SameTarget {
         /// The run.
         run: String,
@@ -43,7 +45,8 @@ pub enum CompareError {
         target: String,
     },
     /// No target has a label that was asked for.
-    #[error("no target has a label {key} (hint: {})", label_hint(known))]
+    #[message("no target has a label {key}")]
+    #[hint("{}", label_hint(known))]
     NoLabel {
         /// The label that was asked for.
         key: String,

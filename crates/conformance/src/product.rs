@@ -8,7 +8,7 @@ use crate::yaml::{
     self, MERGE_KEY, Node, Value, YamlError, fits_only_u64, is_boolean, is_non_finite, is_null,
     is_number,
 };
-use multibeam_text::decode;
+use multibeam_text::{Hinted, decode};
 
 /// The required fields.
 pub const REQUIRED_FIELDS: [&str; 8] = [
@@ -35,17 +35,18 @@ const HTTP_SCHEMES: [&str; 2] = ["http", "https"];
 const VECTOR_EXTENSIONS: [&str; 3] = ["svg", "ai", "eps"];
 
 /// Why a file is not a PRODUCT.yaml.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum ProductError {
     /// It is not YAML.
-    #[error("not valid YAML: {0}")]
+    #[message("not valid YAML: {_0}")]
     Yaml(#[from] YamlError),
     /// It is YAML, but not a mapping.
-    #[error("expected a mapping of fields such as `vendor: ...`")]
+    #[message("expected a mapping of fields such as `vendor: ...`")]
     Shape,
     /// It has a number that the bot cannot convert to JSON.
-    #[error("line {line}: the number {text} cannot be converted to JSON (hint: put it in quotes)")]
+    #[message("line {line}: the number {text} cannot be converted to JSON")]
+    #[hint("put it in quotes")]
     Number {
         /// Line, from 1.
         line: u64,
@@ -53,10 +54,10 @@ pub enum ProductError {
         text: String,
     },
     /// It is not text.
-    #[error("expected text in UTF-8, or UTF-16 with a byte order mark")]
+    #[message("expected text in UTF-8, or UTF-16 with a byte order mark")]
     Encoding,
     /// It is too large.
-    #[error("too large for a PRODUCT.yaml")]
+    #[message("too large for a PRODUCT.yaml")]
     Size,
 }
 

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use multibeam_text::with_hint;
 use serde::Serialize;
 
 use crate::catalog::{Catalog, CatalogOrigin, KnownCatalogs, OFFICIAL_LIST_HINT, OutdatedLists};
@@ -210,7 +211,7 @@ impl VerificationReport {
             }
             _ => format!("the suite's own list, because that of {release} is not known"),
         };
-        Some(format!("{list} (hint: {OFFICIAL_LIST_HINT})"))
+        Some(with_hint(list, OFFICIAL_LIST_HINT))
     }
 
     /// How many of the required tests passed, and according to which list.

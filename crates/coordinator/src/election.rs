@@ -22,6 +22,7 @@ use multibeam_rt::metrics::Registry;
 use multibeam_rt::position::LedgerChange;
 use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::{Drain, Spawner};
+use multibeam_text::with_hint;
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tonic::Status;
@@ -230,11 +231,16 @@ impl Hub {
             Role::Active(active) => Ok(active.clone()),
             Role::Standby(active_name) => {
                 let mut status = Status::unavailable(match self.ledger.outage() {
-                    Some(outage) => format!(
-                        "{outage} (hint: a coordinator becomes active when a majority of the aggregators is up; on Kubernetes, `kubectl get pods,pvc` in their namespace shows whether they run and have volumes)"
+                    Some(outage) => with_hint(
+                        outage,
+                        "a coordinator becomes active when a majority of the aggregators is up; on Kubernetes, \
+                         `kubectl get pods,pvc` in their namespace shows whether they run and have volumes",
                     ),
-                    None => format!(
-                        "this coordinator is on standby; active coordinator: {active_name} (hint: try again; if --endpoint has URLs, list those of all coordinators)"
+                    None => with_hint(
+                        format!(
+                            "this coordinator is on standby; active coordinator: {active_name}"
+                        ),
+                        "try again; if --endpoint has URLs, list those of all coordinators",
                     ),
                 });
                 let flag = tonic::metadata::MetadataValue::from_static("true");

@@ -32,6 +32,7 @@ use forecast::Forecasts;
 use measurements::SpecDurationCollector;
 use multibeam_forecast::Environment;
 use multibeam_ginkgo::catalog::Catalog;
+use multibeam_model::cleanup::CleanupLines;
 use multibeam_model::command::{Command, Decision};
 use multibeam_model::event::{Event, EventKind};
 use multibeam_model::link::{CoordinatorMessage, ProcessEvent};
@@ -387,12 +388,15 @@ impl ActiveRun {
         &mut self,
         worker: &WorkerId,
         process: ProcessId,
-        removed: Vec<String>,
+        objects: CleanupLines,
         now: Moment,
     ) {
-        if let Some(cluster) = self.workers.get(worker).copied().filter(|_| !removed.is_empty()) {
-            let decision = Decision::Clean { cluster, removed: removed.clone() };
-            let event = EventKind::CleanedUp { cluster, removed };
+        if !objects.lines.is_empty()
+            && let Some(&cluster) = self.workers.get(worker)
+        {
+            let decision = Decision::Clean { cluster, removed: objects.lines.clone() };
+            let CleanupLines { lines: removed, not_removed } = objects;
+            let event = EventKind::CleanedUp { cluster, removed, not_removed };
             self.queue_effect(Effect {
                 decisions: vec![decision],
                 events: vec![event],

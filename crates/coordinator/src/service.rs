@@ -27,7 +27,7 @@ use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::coordinator_server::Coordinator;
 use multibeam_proto::{LEDGER_OUTAGE_KEY, STRANDED_WORKER_KEY};
 use multibeam_rt::access::Peer;
-use multibeam_text::sanitize_line;
+use multibeam_text::{sanitize_line, with_hint};
 use tokio::sync::mpsc;
 use tokio_stream::Stream;
 use tokio_stream::wrappers::ReceiverStream;
@@ -144,9 +144,12 @@ impl CoordinatorService {
         if peer.is_some_and(|peer| clusters.iter().any(|name| peer.may_serve_cluster(name))) {
             return Ok(());
         }
-        Err(Status::permission_denied(format!(
-            "this certificate may not send the {payload_kind} of target {target} of run {run}, which runs on {} (hint: each worker needs the certificate of its own cluster)",
-            clusters.join(", ")
+        Err(Status::permission_denied(with_hint(
+            format!(
+                "this certificate may not send the {payload_kind} of target {target} of run {run}, which runs on {}",
+                clusters.join(", ")
+            ),
+            "each worker needs the certificate of its own cluster",
         )))
     }
 }
@@ -173,9 +176,9 @@ impl Coordinator for CoordinatorService {
             return Err(Status::invalid_argument("expected a hello as the first message"));
         };
         if !peer.is_some_and(|peer| peer.may_serve_cluster(&hello.cluster)) {
-            return Err(Status::permission_denied(format!(
-                "this certificate may not act for cluster {} (hint: `multibeam pki issue worker --name {}` makes one that may)",
-                hello.cluster, hello.cluster
+            return Err(Status::permission_denied(with_hint(
+                format!("this certificate may not act for cluster {}", hello.cluster),
+                format!("`multibeam pki issue worker --name {}` makes one that may", hello.cluster),
             )));
         }
         let (sender, stream) = mpsc::channel(STREAM_CAPACITY);
@@ -370,7 +373,7 @@ impl Coordinator for CoordinatorService {
 
 /// The error for streaming clients when this coordinator shuts down. They can continue at another coordinator.
 pub(crate) fn shutdown_error() -> Status {
-    Status::unavailable("this coordinator is shutting down (hint: ask the active one again)")
+    Status::unavailable(with_hint("this coordinator is shutting down", "ask the active one again"))
 }
 
 /// Splits a worker's frame into its sequence number, the last sequence number that the worker acknowledges, the

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use multibeam_conformance::MinorRelease;
+use multibeam_text::Hinted;
 use rusqlite::{Connection, OpenFlags, Transaction, TransactionBehavior};
 
 pub use add::{AuditLogSet, ImportSummary, TruncatedFile};
@@ -55,16 +56,19 @@ pub struct Store {
 }
 
 /// Why a store cannot be used.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum StoreError {
     /// The file does not exist.
-    #[error("{} does not exist (hint: `multibeam coverage add audit.log` makes it)", .0.display())]
+    #[message("{} does not exist", _0.display())]
+    #[hint("`multibeam coverage add audit.log` makes it")]
     Missing(PathBuf),
     /// The file is not a coverage store.
-    #[error("{} is no store of `multibeam coverage` (hint: --store names another file)", .0.display())]
+    #[message("{} is no store of `multibeam coverage`", _0.display())]
+    #[hint("--store names another file")]
     Foreign(PathBuf),
     /// A newer version of Multibeam wrote the store.
-    #[error("{} has format {found}, expected {FORMAT} (hint: use a newer version of multibeam)", path.display())]
+    #[message("{} has format {found}, expected {FORMAT}", path.display())]
+    #[hint("use a newer version of multibeam")]
     Newer {
         /// The path of the store.
         path: PathBuf,
@@ -72,7 +76,7 @@ pub enum StoreError {
         found: i64,
     },
     /// A log cannot be read at all.
-    #[error("cannot read {}", path.display())]
+    #[message("cannot read {}", path.display())]
     Read {
         /// The path of the log.
         path: PathBuf,
@@ -81,22 +85,23 @@ pub enum StoreError {
         source: io::Error,
     },
     /// The logs contain no audit events.
-    #[error(
-        "no audit event in {0} (hint: `multibeam coverage policy` says how to get an audit log, and with `--for managed` which exports of providers are read)"
+    #[message("no audit event in {_0}")]
+    #[hint(
+        "`multibeam coverage policy` says how to get an audit log, and with `--for managed` which exports of providers \
+         are read"
     )]
     Empty(String),
     /// No user agent in the log reveals the Kubernetes release.
-    #[error("cannot tell the release of Kubernetes from {0} (hint: --release v1.36)")]
+    #[message("cannot tell the release of Kubernetes from {_0}")]
+    #[hint("--release v1.36")]
     Release(String),
     /// The operations of a release are unknown.
-    #[error(
-        "the operations of {0} are unknown (hint: `kubectl get --raw /openapi/v2 >openapi.json`, and add it with --openapi openapi.json)"
-    )]
+    #[message("the operations of {_0} are unknown")]
+    #[hint("`kubectl get --raw /openapi/v2 >openapi.json`, and add it with --openapi openapi.json")]
     Operations(MinorRelease),
     /// The log being added is from a different Kubernetes release than the run's earlier logs.
-    #[error(
-        "run {run} is of {known}, but the log is of {found} (hint: give the log another name with --run)"
-    )]
+    #[message("run {run} is of {known}, but the log is of {found}")]
+    #[hint("give the log another name with --run")]
     Mixed {
         /// The run.
         run: String,
@@ -106,31 +111,31 @@ pub enum StoreError {
         found: MinorRelease,
     },
     /// There is no such run.
-    #[error("no run is called {0:?}{known}", known = hint("runs", .1))]
+    #[message("no run is called {_0:?}")]
+    #[optional_hint(list_names("runs", _1))]
     Run(String, Vec<String>),
     /// There is no such operation.
-    #[error("{1} has no operation {0:?}{known}", known = hint("similar ones", .2))]
+    #[message("{_1} has no operation {_0:?}")]
+    #[optional_hint(list_names("similar ones", _2))]
     Operation(String, MinorRelease, Vec<String>),
     /// No earlier release is known.
-    #[error(
-        "cannot tell what is new in {0}, because no earlier release is known (hint: add one with --openapi)"
-    )]
+    #[message("cannot tell what is new in {_0}, because no earlier release is known")]
+    #[hint("add one with --openapi")]
     Oldest(MinorRelease),
     /// SQLite reports an error.
-    #[error("the store cannot be used")]
+    #[message("the store cannot be used")]
     Database(#[from] rusqlite::Error),
     /// A user's SQL query is invalid.
-    #[error(
-        "the query is wrong: {0} (hint: this is SQLite, and `select * from describe_columns` lists what it has)"
-    )]
+    #[message("the query is wrong: {_0}")]
+    #[hint("this is SQLite, and `select * from describe_columns` lists what it has")]
     Query(String),
 }
 
 /// A hint that lists names that the user may have meant.
-fn hint(label: &str, names: &[String]) -> String {
+fn list_names(label: &str, names: &[String]) -> Option<String> {
     match names {
-        [] => String::new(),
-        names => format!(" (hint: {label} are {})", names.join(", ")),
+        [] => None,
+        names => Some(format!("{label} are {}", names.join(", "))),
     }
 }
 

@@ -1,5 +1,7 @@
 //! Validates a YAML tree against a format's table of keys: unknown and missing keys, types, and bounds.
 
+use multibeam_text::Hinted;
+
 use crate::diagnostic::{Code, DiagnosticSink};
 use crate::human::{ByteSize, HumanDuration};
 use crate::render::quote;
@@ -273,7 +275,7 @@ fn check_duration(
     match text.parse::<HumanDuration>() {
         Err(error) => {
             let message = format!("{path}: {} is not a duration", quote(text));
-            sink.error(Code::BadValue, node.span, message, Some(error.hint().to_owned()));
+            sink.error(Code::BadValue, node.span, message, error.hint());
         }
         Ok(actual) if actual < min || actual > max => {
             let message = format!("{path}: {actual} is not between {min} and {max}");
@@ -296,7 +298,7 @@ fn check_size(
     match text.parse::<ByteSize>() {
         Err(error) => {
             let message = format!("{path}: {} is not a size", quote(text));
-            sink.error(Code::BadValue, node.span, message, Some(error.hint().to_owned()));
+            sink.error(Code::BadValue, node.span, message, error.hint());
         }
         Ok(actual) if actual < min || actual > max => {
             let message = format!("{path}: {actual} is not between {min} and {max}");

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::fmt::Write as _;
 
-use multibeam_text::shorten;
+use multibeam_text::{format_hint, shorten};
 
 use crate::diagnostic::{Diagnostic, Diagnostics, Severity};
 pub use crate::position::printable;
@@ -103,7 +103,7 @@ fn render_diagnostic(out: &mut String, file: &str, diagnostic: &Diagnostic, styl
         );
     }
     if let Some(hint) = &diagnostic.hint {
-        let _ = writeln!(out, "    {}(hint: {hint}){}", styles.hint, styles.reset);
+        let _ = writeln!(out, "    {}{}{}", styles.hint, format_hint(hint), styles.reset);
     }
     for line in &diagnostic.detail {
         let _ = writeln!(out, "    {}| {}{}", styles.gutter, styles.reset, printable(line));

@@ -22,6 +22,7 @@ use std::io::{self, BufWriter, Read, Write};
 use csv::StringRecord;
 use multibeam_model::Timestamp;
 use multibeam_model::measurement::{Measurement, SpecTiming};
+use multibeam_text::Hinted;
 use multibeam_text::csv::{TEXT_MARK, line, needs_mark};
 
 use crate::history::{History, Labels, MAX_SPEC_DURATION};
@@ -107,18 +108,19 @@ pub enum RowError {
 }
 
 /// A file is not a history.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum FileError {
     /// The file has other columns.
-    #[error(
-        "expected a history: CSV with the columns spec and seconds in its first line, got {found} (hint: `multibeam durations export` writes one)"
+    #[message(
+        "expected a history: CSV with the columns spec and seconds in its first line, got {found}"
     )]
+    #[hint("`multibeam durations export` writes one")]
     Columns {
         /// The file's first line, in short.
         found: String,
     },
     /// The file cannot be read.
-    #[error("it cannot be read")]
+    #[message("it cannot be read")]
     Io(#[from] io::Error),
 }
 

@@ -13,6 +13,7 @@ use multibeam_model::Timestamp;
 use multibeam_model::binary;
 use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_model::spec_text::{TestKey, collapse_white_space};
+use multibeam_text::Hinted;
 use serde::{Deserialize, Serialize};
 
 /// How many durations of a spec are kept for each set of labels: enough that two bad runs in a row change
@@ -106,21 +107,20 @@ impl SpecSamples<'_> {
 const FORMAT: u8 = 1;
 
 /// A history's bytes cannot be read.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum HistoryError {
     /// The other side uses another format.
-    #[error(
-        "history format {found} is unknown, expected {FORMAT} (hint: use the same version of multibeam on both sides)"
-    )]
+    #[message("history format {found} is unknown, expected {FORMAT}")]
+    #[hint("use the same version of multibeam on both sides")]
     Format {
         /// The format found.
         found: u8,
     },
     /// The bytes are damaged.
-    #[error("damaged history")]
+    #[message("damaged history")]
     Damaged(#[source] binary::Error),
     /// There are no bytes.
-    #[error("empty history")]
+    #[message("empty history")]
     Empty,
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use multibeam_model::plan::InitialForecast;
 use multibeam_model::{ClusterId, TargetId};
+use multibeam_text::with_hint;
 
 use crate::bound::lower_bound;
 use crate::random::SeededRng;
@@ -96,17 +97,17 @@ pub enum ForecastError {
 impl std::fmt::Display for ForecastError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::NoCluster { target } => write!(
-                f,
-                "expected target {target} to have a cluster, but it has none (hint: name at least \
-                 one under its `clusters`)"
-            ),
-            Self::NoProcess { target, clusters } => write!(
-                f,
-                "expected a cluster of target {target} to offer a process, but {} offer none \
-                 (hint: `workers` and `processes` of a cluster must both be at least 1)",
-                clusters.join(", ")
-            ),
+            Self::NoCluster { target } => f.write_str(&with_hint(
+                format!("expected target {target} to have a cluster, but it has none"),
+                "name at least one under its `clusters`",
+            )),
+            Self::NoProcess { target, clusters } => f.write_str(&with_hint(
+                format!(
+                    "expected a cluster of target {target} to offer a process, but {} offer none",
+                    clusters.join(", ")
+                ),
+                "`workers` and `processes` of a cluster must both be at least 1",
+            )),
             Self::Endless => f.write_str("the schedule of this run never ends"),
         }
     }

@@ -8,6 +8,7 @@ use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::Outcome;
 use multibeam_runner::shards::{CommandRecorder, PER_ATTEMPT_FLAGS, Sharding};
 use multibeam_support::error::Error;
+use multibeam_text::with_hint;
 
 use crate::engine_config::is_shard;
 use crate::flags::{CommandLine, FlagPurpose};
@@ -56,14 +57,15 @@ impl InvocationRecord {
         let Some(mut recorder) = self.0 else { return status };
         let failure = match status {
             Ok(0) => None,
-            Ok(FOCUS_EXIT_STATUS) => Some(
-                "the source has focused specs, so the others did not run (hint: remove FIt, FDescribe, and Focus)",
-            ),
+            Ok(FOCUS_EXIT_STATUS) => Some(with_hint(
+                "the source has focused specs, so the others did not run",
+                "remove FIt, FDescribe, and Focus",
+            )),
             Ok(_) if recorder.has_failure() => None,
-            _ => Some("its command has failed outside of its suites"),
+            _ => Some("its command has failed outside of its suites".to_owned()),
         };
         if let Some(failure) = failure {
-            recorder.add_failure(failure.to_owned());
+            recorder.add_failure(failure);
         }
         let write_result = recorder.finish();
         status.and_then(|status| write_result.map(|()| status))

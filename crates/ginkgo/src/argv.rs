@@ -13,6 +13,7 @@ mod profiles;
 
 use std::time::Duration;
 
+use multibeam_text::Hinted;
 use thiserror::Error;
 
 pub use flake::flake_attempts;
@@ -115,27 +116,28 @@ impl Default for SuiteOptions {
 }
 
 /// Why the command line cannot be built.
-#[derive(Debug, Error, PartialEq, Eq)]
+#[derive(Debug, Error, PartialEq, Eq, Hinted)]
 pub enum ArgvError {
     /// The user set a flag that is reserved for Multibeam.
-    #[error(
-        "expected arguments of the suite without --{flag}, which is set for each process (hint: remove it; the run file has keys for focus, skip, label filter, timeout, and seed)"
-    )]
+    #[message("expected arguments of the suite without --{flag}, which is set for each process")]
+    #[hint("remove it; the run file has keys for focus, skip, label filter, timeout, and seed")]
     Owned {
         /// Name of the flag.
         flag: String,
     },
     /// Go's flag package would ignore everything after this argument.
-    #[error(
-        "expected a flag in the arguments of the suite, got {argument:?}; the suite would ignore all flags after it (hint: write --name=value)"
+    #[message(
+        "expected a flag in the arguments of the suite, got {argument:?}; the suite would ignore all flags after it"
     )]
+    #[hint("write --name=value")]
     NotAFlag {
         /// The argument.
         argument: String,
     },
     /// The argument is too long for the kernel.
-    #[error(
-        "expected arguments shorter than {MAX_ARGUMENT_BYTES} bytes, got one of {length} bytes that begins with {start:?}"
+    #[message(
+        "expected arguments shorter than {MAX_ARGUMENT_BYTES} bytes, got one of {length} bytes that begins with \
+         {start:?}"
     )]
     TooLong {
         /// Length in bytes.
@@ -144,7 +146,7 @@ pub enum ArgvError {
         start: String,
     },
     /// Programs cannot have arguments with NUL bytes.
-    #[error("expected arguments without NUL bytes, got {argument:?}")]
+    #[message("expected arguments without NUL bytes, got {argument:?}")]
     ZeroByte {
         /// The argument.
         argument: String,

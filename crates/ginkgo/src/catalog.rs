@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use multibeam_text::Hinted;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -179,28 +180,31 @@ pub struct CatalogInputs<'a> {
 }
 
 /// Why the dry run and the probe cannot be combined.
-#[derive(Debug, Error, PartialEq, Eq)]
+#[derive(Debug, Error, PartialEq, Eq, Hinted)]
 pub enum CatalogError {
     /// The probe reported a spec that the dry run does not have.
-    #[error(
-        "expected the probe and the dry run to list the same specs, but only the probe has {spec} (hint: the texts of specs must not depend on the process number, the time, or random values)"
+    #[message(
+        "expected the probe and the dry run to list the same specs, but only the probe has {spec}"
     )]
+    #[hint("the texts of specs must not depend on the process number, the time, or random values")]
     OnlyInProbe {
         /// The spec.
         spec: String,
     },
     /// The dry run has a spec that the probe did not report.
-    #[error(
-        "expected the probe and the dry run to list the same specs, but only the dry run has {spec} (hint: the texts of specs must not depend on the process number, the time, or random values)"
+    #[message(
+        "expected the probe and the dry run to list the same specs, but only the dry run has {spec}"
     )]
+    #[hint("the texts of specs must not depend on the process number, the time, or random values")]
     OnlyInDryRun {
         /// The spec.
         spec: String,
     },
     /// Two processes of the suite have different orders of specs.
-    #[error(
-        "expected every process of the suite to have the same order of specs, but {spec} moved (hint: the suite creates specs while iterating over a Go map; Ginkgo sorts them since 2.7)"
+    #[message(
+        "expected every process of the suite to have the same order of specs, but {spec} moved"
     )]
+    #[hint("the suite creates specs while iterating over a Go map; Ginkgo sorts them since 2.7")]
     OrderVaries {
         /// The first spec in another position.
         spec: String,

@@ -3,20 +3,22 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use multibeam_text::Hinted;
 use thiserror::Error;
 
 /// Why profiles cannot be merged.
-#[derive(Debug, Error, PartialEq, Eq)]
+#[derive(Debug, Error, PartialEq, Eq, Hinted)]
 #[non_exhaustive]
 pub enum CoverError {
     /// The file is not a profile, or it is incomplete.
-    #[error("expected a coverage profile, but line {line} is something else")]
+    #[message("expected a coverage profile, but line {line} is something else")]
     Line {
         /// The line, from 1.
         line: usize,
     },
     /// The profiles have different coverage modes.
-    #[error("expected coverage profiles of one mode (hint: give each target its own file)")]
+    #[message("expected coverage profiles of one mode")]
+    #[hint("give each target its own file")]
     Modes,
 }
 

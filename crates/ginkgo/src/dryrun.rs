@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use multibeam_text::Hinted;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value, json};
@@ -14,15 +15,14 @@ pub use crate::protocol::{PreRunStats, SuiteHeader}; // Re-exported for compatib
 use crate::spec::{SpecHeader, SpecState};
 
 /// Why a dry run cannot be read.
-#[derive(Debug, Error)]
+#[derive(Debug, Error, Hinted)]
 pub enum DryRunError {
     /// The report is not a list of reports as Ginkgo writes it.
-    #[error(
-        "expected the JSON report of a Ginkgo dry run (hint: the suite may have ended before the report was complete)"
-    )]
+    #[message("expected the JSON report of a Ginkgo dry run")]
+    #[hint("the suite may have ended before the report was complete")]
     Json(#[from] serde_json::Error),
     /// The report is not about exactly one suite.
-    #[error("expected the report of one suite, got {found}")]
+    #[message("expected the report of one suite, got {found}")]
     Suites {
         /// How many reports the file has.
         found: usize,

@@ -20,6 +20,7 @@
 //! reporting nodes. No probe runs `BeforeSuite`, so none touches a cluster.
 
 use bytes::Bytes;
+use multibeam_text::Hinted;
 use thiserror::Error;
 
 use crate::protocol::{Answer, Request, SpecReport, SuiteReport};
@@ -123,12 +124,11 @@ pub enum ProbeAction {
 }
 
 /// Why a probe has no result.
-#[derive(Debug, Error)]
+#[derive(Debug, Error, Hinted)]
 pub enum ProbeError {
     /// A spec ran, although all should be skipped.
-    #[error(
-        "expected the probe to skip every spec, but {spec} came back as {state} (hint: the suite changes its own focus, so it cannot be sharded)"
-    )]
+    #[message("expected the probe to skip every spec, but {spec} came back as {state}")]
+    #[hint("the suite changes its own focus, so it cannot be sharded")]
     SpecRan {
         /// Text of the spec.
         spec: String,
@@ -136,38 +136,36 @@ pub enum ProbeError {
         state: SpecState,
     },
     /// A spec was reported before the first group was assigned.
-    #[error("expected no spec before the first execution group, got {spec}")]
+    #[message("expected no spec before the first execution group, got {spec}")]
     EarlySpec {
         /// Text of the spec.
         spec: String,
     },
     /// The filters do not select any spec.
-    #[error("no spec selected out of {total}")]
+    #[message("no spec selected out of {total}")]
     NothingSelected {
         /// How many specs the suite has.
         total: usize,
     },
     /// A quiet probe is not possible. A plain one may be.
-    #[error("the reporting nodes of the suite cannot be prevented from running")]
+    #[message("the reporting nodes of the suite cannot be prevented from running")]
     NotQuiet,
     /// The suite aborted itself.
-    #[error(
-        "the suite aborted itself during the probe (hint: look for AbortSuite in its ReportBeforeSuite nodes)"
-    )]
+    #[message("the suite aborted itself during the probe")]
+    #[hint("look for AbortSuite in its ReportBeforeSuite nodes")]
     Aborted,
     /// A request that process 1 does not make, or not at this point.
-    #[error("expected only requests from process 1, got {request}")]
+    #[message("expected only requests from process 1, got {request}")]
     Unexpected {
         /// Name of the request.
         request: &'static str,
     },
     /// The process ended before it reported its suite.
-    #[error("the process exited before its suite started")]
+    #[message("the process exited before its suite started")]
     NotBegun,
     /// The process ended too early.
-    #[error(
-        "the suite ended before the probe was complete, after {seen} groups (hint: its output may say why)"
-    )]
+    #[message("the suite ended before the probe was complete, after {seen} groups")]
+    #[hint("its output may say why")]
     Incomplete {
         /// How many groups were reported.
         seen: usize,

@@ -10,6 +10,7 @@ pub mod rpc;
 use std::str;
 
 use bytes::Bytes;
+use multibeam_text::Hinted;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use thiserror::Error;
@@ -68,11 +69,12 @@ pub enum Request {
 }
 
 /// Why a request cannot be read.
-#[derive(Debug, Error)]
+#[derive(Debug, Error, Hinted)]
 pub enum ProtocolError {
     /// There is no such endpoint.
-    #[error(
-        "expected an endpoint of Ginkgo's parallel protocol, got {method} {path} (hint: the suite may have been built with a Ginkgo that is too new for this version of multibeam)"
+    #[message("expected an endpoint of Ginkgo's parallel protocol, got {method} {path}")]
+    #[hint(
+        "the suite may have been built with a Ginkgo that is too new for this version of multibeam"
     )]
     UnknownEndpoint {
         /// HTTP method.
@@ -81,7 +83,7 @@ pub enum ProtocolError {
         path: String,
     },
     /// The body is wrong for the endpoint.
-    #[error("expected the JSON body of a request to {path}")]
+    #[message("expected the JSON body of a request to {path}")]
     Body {
         /// Path after the process number.
         path: &'static str,

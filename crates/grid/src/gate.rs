@@ -3,6 +3,7 @@
 
 use multibeam_model::judgement::Evidence;
 use multibeam_reader::test::title;
+use multibeam_text::with_hint;
 use std::fmt;
 
 use multibeam_reader::recorded::MatrixScope;
@@ -117,6 +118,6 @@ impl GateBlocker {
 
 impl fmt::Display for GateBlocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {} (hint: {})", self.target, self.message, self.hint)
+        f.write_str(&with_hint(format!("{}: {}", self.target, self.message), &self.hint))
     }
 }

@@ -14,6 +14,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use multibeam_model::spec_id::{NameSource, SpecList};
 use multibeam_model::spec_text::collapse_white_space;
+use multibeam_text::Hinted;
 
 use crate::results::{Results, TextId};
 
@@ -21,12 +22,11 @@ use crate::results::{Results, TextId};
 const NANOS_PER_DAY: i64 = 86_400_000_000_000;
 
 /// Why notes cannot be read.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Hinted)]
 pub enum NotesError {
     /// A line starts with an unknown keyword.
-    #[error(
-        "line {line}: expected `known TEST` or `fixed DATE TEST`, got {found:?} (hint: comments start with #)"
-    )]
+    #[message("line {line}: expected `known TEST` or `fixed DATE TEST`, got {found:?}")]
+    #[hint("comments start with #")]
     Word {
         /// The 1-based line number.
         line: usize,
@@ -34,7 +34,7 @@ pub enum NotesError {
         found: String,
     },
     /// A date cannot be read.
-    #[error("line {line}: expected a date such as 2026-12-31, got {found:?}")]
+    #[message("line {line}: expected a date such as 2026-12-31, got {found:?}")]
     Date {
         /// The 1-based line number.
         line: usize,
@@ -43,9 +43,8 @@ pub enum NotesError {
     },
     /// The date of a `fixed` entry is after tomorrow. Results before that date are ignored, so it would hide all
     /// failures until then.
-    #[error(
-        "line {line}: expected a date that is not after tomorrow, got {found} (hint: until a test is fixed, list it as `known`)"
-    )]
+    #[message("line {line}: expected a date that is not after tomorrow, got {found}")]
+    #[hint("until a test is fixed, list it as `known`")]
     Future {
         /// The 1-based line number.
         line: usize,
@@ -53,7 +52,7 @@ pub enum NotesError {
         found: String,
     },
     /// A line names no test, and would therefore match all tests.
-    #[error("line {line}: expected the name of a test, or a part of it")]
+    #[message("line {line}: expected the name of a test, or a part of it")]
     Test {
         /// The 1-based line number.
         line: usize,

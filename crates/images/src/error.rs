@@ -3,12 +3,15 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use multibeam_text::Hinted;
+
 /// Why an image cannot be read, written, or copied. No message contains credentials or a URL's query.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum ImageError {
     /// A source or destination is neither a registry nor a path.
-    #[error("expected a registry or a path, got {text:?} (hint: {hint})")]
+    #[message("expected a registry or a path, got {text:?}")]
+    #[hint("{hint}")]
     Place {
         /// The user's input.
         text: String,
@@ -16,16 +19,17 @@ pub enum ImageError {
         hint: String,
     },
     /// A release version is invalid.
-    #[error("expected a release such as v1.36.2, got {0:?}")]
+    #[message("expected a release such as v1.36.2, got {_0:?}")]
     Release(String),
     /// An image reference is invalid.
-    #[error("expected an image such as registry.k8s.io/pause:3.10, got {0:?}")]
+    #[message("expected an image such as registry.k8s.io/pause:3.10, got {_0:?}")]
     Name(String),
     /// A platform name is invalid.
-    #[error("expected a platform such as linux/amd64, got {0:?}")]
+    #[message("expected a platform such as linux/amd64, got {_0:?}")]
     NoPlatform(String),
     /// Two images would get the same name in a mirror.
-    #[error("{first} and {second} would both be {name} (hint: copy them to two mirrors)")]
+    #[message("{first} and {second} would both be {name}")]
+    #[hint("copy them to two mirrors")]
     SameName {
         /// One image.
         first: String,
@@ -35,7 +39,7 @@ pub enum ImageError {
         name: String,
     },
     /// The registry does not answer at all.
-    #[error("cannot reach the registry {registry}: {why}")]
+    #[message("cannot reach the registry {registry}: {why}")]
     Unreachable {
         /// Host and port.
         registry: String,
@@ -45,9 +49,8 @@ pub enum ImageError {
         is_tls_failure: bool,
     },
     /// The registry requires credentials, or rejects the given ones.
-    #[error(
-        "the registry {registry} refuses access to {image}{login} (hint: `docker login {registry}`)"
-    )]
+    #[message("the registry {registry} refuses access to {image}{login}")]
+    #[hint("`docker login {registry}`")]
     Refused {
         /// Host and port.
         registry: String,
@@ -57,8 +60,10 @@ pub enum ImageError {
         login: String,
     },
     /// A server forbids a download, and no login can change that.
-    #[error(
-        "the registry {registry} forbids the download of {image}: {why} (hint: that server asks for no login, so it or a proxy blocks this address; use another network or proxy, a mirror, or an image archive)"
+    #[message("the registry {registry} forbids the download of {image}: {why}")]
+    #[hint(
+        "that server asks for no login, so it or a proxy blocks this address; use another network or proxy, a mirror, \
+         or an image archive"
     )]
     Blocked {
         /// Host and port.
@@ -69,7 +74,7 @@ pub enum ImageError {
         why: String,
     },
     /// The registry refuses an image that is pushed.
-    #[error("the registry {registry} does not accept {image}: {why}")]
+    #[message("the registry {registry} does not accept {image}: {why}")]
     Rejected {
         /// Host and port.
         registry: String,
@@ -79,7 +84,7 @@ pub enum ImageError {
         why: String,
     },
     /// The registry fails despite retries.
-    #[error("the registry {registry} fails for {image}: {why}")]
+    #[message("the registry {registry} fails for {image}: {why}")]
     Registry {
         /// Host and port.
         registry: String,
@@ -89,15 +94,16 @@ pub enum ImageError {
         why: String,
     },
     /// There is no such image.
-    #[error("there is no image {image}{others}")]
+    #[message("there is no image {image}")]
+    #[optional_hint(others.clone())]
     Missing {
         /// The image.
         image: String,
         /// A hint that lists similar images, if there are any.
-        others: String,
+        others: Option<String>,
     },
     /// The image does not exist for the required platform.
-    #[error("{image} is not available for {wanted}, only for {found}")]
+    #[message("{image} is not available for {wanted}, only for {found}")]
     Platform {
         /// The image.
         image: String,
@@ -107,7 +113,7 @@ pub enum ImageError {
         found: String,
     },
     /// Content does not match its digest.
-    #[error("{what} is damaged: expected {expected}, got {found}")]
+    #[message("{what} is damaged: expected {expected}, got {found}")]
     Digest {
         /// The affected image or blob.
         what: String,
@@ -117,7 +123,7 @@ pub enum ImageError {
         found: String,
     },
     /// The content cannot be parsed.
-    #[error("{what} cannot be read: {why}")]
+    #[message("{what} cannot be read: {why}")]
     Malformed {
         /// The file or image.
         what: String,
@@ -125,12 +131,11 @@ pub enum ImageError {
         why: String,
     },
     /// The image has no suite.
-    #[error(
-        "{0} has no /usr/local/bin/e2e.test (hint: the conformance image of Kubernetes has it)"
-    )]
+    #[message("{_0} has no /usr/local/bin/e2e.test")]
+    #[hint("the conformance image of Kubernetes has it")]
     NoSuite(String),
     /// A file system operation failed.
-    #[error("cannot {what} {}: {source}", .path.display())]
+    #[message("cannot {what} {}: {source}", path.display())]
     Disk {
         /// `read` or `write`.
         what: &'static str,

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use multibeam_files::{read_at_most, read_head, walk_tar_seeking};
+use multibeam_text::with_hint;
 use sha2::{Digest as _, Sha256};
 
 use crate::layers::{normalize_path, resolve_link};
@@ -199,8 +200,9 @@ fn require_tar(path: &Path, start: &[u8]) -> io::Result<()> {
     Err(io::Error::other(if start.starts_with(b"\x7fELF") || start.starts_with(b"#!") {
         let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
         let directory = directory.unwrap_or(Path::new(".")).display();
-        format!(
-            "it is a binary, not an image archive (hint: name its directory, {directory}, or pass it to --suite)"
+        with_hint(
+            "it is a binary, not an image archive",
+            format!("name its directory, {directory}, or pass it to --suite"),
         )
     } else {
         "it is not a tar archive".to_owned()

@@ -146,13 +146,16 @@ impl ImageLayout {
             names.retain(|name| possible_suite_tag(name).is_some());
         }
         let hint = match Vec::from_iter(names.into_iter().cloned()).as_slice() {
-            [] => " (hint: its images have no names)".to_owned(),
+            [] => "its images have no names".to_owned(),
             names if names.len() > MAX_SUGGESTIONS => {
-                format!(" (hint: it has {} other images)", self.images.len())
+                format!("it has {} other images", self.images.len())
             }
-            names => format!(" (hint: it has {})", names.join(", ")),
+            names => format!("it has {}", names.join(", ")),
         };
-        ImageError::Missing { image: format!("conformance:{tag} in {}", self.name), others: hint }
+        ImageError::Missing {
+            image: format!("conformance:{tag} in {}", self.name),
+            others: Some(hint),
+        }
     }
 
     /// The entries of `index.json`, and all blobs. The old format of `docker save` has neither.

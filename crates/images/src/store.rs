@@ -34,10 +34,7 @@ impl ImageReader<'_> {
             Self::Remote(registry, image) => {
                 let image = image.clone_with_digest(digest.to_string());
                 let fetched = registry.manifest(&image).await?;
-                fetched.ok_or_else(|| ImageError::Missing {
-                    image: image.whole(),
-                    others: String::new(),
-                })
+                fetched.ok_or_else(|| ImageError::Missing { image: image.whole(), others: None })
             }
             Self::Local(layout) => layout.manifest(digest),
         }

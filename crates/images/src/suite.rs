@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use multibeam_text::version::ClusterVersion;
+use multibeam_text::with_hint;
 use oci_spec::distribution::Reference;
 
 use crate::cache::E2E_TEST;
@@ -244,7 +245,7 @@ fn use_in_place(dir: &Path) -> Result<SuiteFiles, ImageError> {
     let suite = dir.join(E2E_TEST);
     let mode = fs::metadata(&suite).map_err(ImageError::reading(&suite))?.permissions().mode();
     if mode & 0o111 == 0 {
-        let why = format!("it is not executable (hint: `chmod +x {}`)", suite.display());
+        let why = with_hint("it is not executable", format!("`chmod +x {}`", suite.display()));
         return Err(ImageError::malformed(suite.display(), why));
     }
     Ok(suite_files_in(&dir, dir.display().to_string(), true))
@@ -278,11 +279,11 @@ fn missing_release_error(name: &str, requested: Release, tags: &[String]) -> Ima
         .map(ToString::to_string)
         .collect();
     let hint = match nearest.as_slice() {
-        [] => " (hint: the registry has no conformance image at all)".to_owned(),
-        [only] => format!(" (hint: it only has {only})"),
-        nearest => format!(" (hint: the nearest releases are {})", nearest.join(", ")),
+        [] => "the registry has no conformance image at all".to_owned(),
+        [only] => format!("it only has {only}"),
+        nearest => format!("the nearest releases are {}", nearest.join(", ")),
     };
-    ImageError::Missing { image: name.to_owned(), others: hint }
+    ImageError::Missing { image: name.to_owned(), others: Some(hint) }
 }
 
 /// Resolves an index to the manifest for this host's platform.

@@ -36,6 +36,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::command::{Command, DecodeError};
 use multibeam_model::{Epoch, Moment};
+use multibeam_text::Hinted;
 use raft::eraftpb::{Message, MessageType};
 use raft::{RawNode, Ready, SnapshotStatus, StateRole};
 
@@ -57,13 +58,13 @@ pub use config::{Codec, FOUNDING_INDEX, NodeConfig, RaftLogLevel, initial_disk_c
 pub use status::{MemberStatus, Role, Status};
 
 /// A fatal error of a node.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum NodeError {
     /// The stored snapshot cannot be read.
-    #[error("the stored state cannot be read")]
+    #[message("the stored state cannot be read")]
     State(#[source] SnapshotError),
     /// A committed entry cannot be read.
-    #[error("cannot read entry {index} of the ledger's log")]
+    #[message("cannot read entry {index} of the ledger's log")]
     Entry {
         /// The entry's log index.
         index: u64,
@@ -72,18 +73,20 @@ pub enum NodeError {
         source: DecodeError,
     },
     /// The disk could not be read.
-    #[error("the log cannot be read")]
+    #[message("the log cannot be read")]
     Disk(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// This node's state differs from that of the leader.
-    #[error(
-        "after entry {index} this node's state differs from the leader's (hint: keep its directory, which has the newest runs if the others were started from older copies; then replace the member)"
+    #[message("after entry {index} this node's state differs from the leader's")]
+    #[hint(
+        "keep its directory, which has the newest runs if the others were started from older copies; then replace the \
+         member"
     )]
     Diverged {
         /// The entry after which the states were compared.
         index: u64,
     },
     /// The raft crate reported an error.
-    #[error("raft cannot continue")]
+    #[message("raft cannot continue")]
     Raft(#[from] raft::Error),
 }
 

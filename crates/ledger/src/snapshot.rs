@@ -1,6 +1,7 @@
 //! Serializes the ledger's state as a snapshot, for the disk and for replicas that lag behind.
 
 use multibeam_model::binary;
+use multibeam_text::Hinted;
 use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
@@ -28,27 +29,26 @@ const HASH_LEN: usize = 32;
 const BODY_OFFSET: usize = 1 + HASH_LEN;
 
 /// A snapshot cannot be read.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum SnapshotError {
     /// The bytes are of a format this build does not know.
-    #[error(
-        "snapshot format {found} is unknown, expected {PLAIN_FORMAT} to {SNAPSHOT_FORMAT} (hint: upgrade this node)"
-    )]
+    #[message("snapshot format {found} is unknown, expected {PLAIN_FORMAT} to {SNAPSHOT_FORMAT}")]
+    #[hint("upgrade this node")]
     Format {
         /// The format found.
         found: u8,
     },
     /// There are too few bytes for a snapshot.
-    #[error("snapshot is cut short: {len} bytes")]
+    #[message("snapshot is cut short: {len} bytes")]
     Short {
         /// The number of bytes.
         len: usize,
     },
     /// The bytes do not match their hash.
-    #[error("snapshot does not match its own hash")]
+    #[message("snapshot does not match its own hash")]
     Hash,
     /// The bytes match their hash, but are not a state.
-    #[error("damaged snapshot")]
+    #[message("damaged snapshot")]
     Damaged(#[source] binary::Error),
 }
 

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_html::{precise_duration, short_duration};
-use multibeam_model::cleanup;
 use multibeam_model::event::{Event, EventKind, Phase};
 use multibeam_model::ids::{ClusterId, GroupId, SessionId, TargetId};
 use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
@@ -276,8 +275,8 @@ impl Narrator {
                 let subject = cluster_name(status, *cluster);
                 important_note(Role::Bad, &subject, format!("given up: {reason}"))
             }
-            EventKind::CleanedUp { cluster, removed } => {
-                cleanup_note(&cluster_name(status, *cluster), removed)
+            EventKind::CleanedUp { cluster, removed, not_removed } => {
+                cleanup_note(&cluster_name(status, *cluster), removed, *not_removed)
             }
             EventKind::Cancelling { force: false } => {
                 let text =
@@ -352,9 +351,8 @@ impl Note {
 }
 
 /// The note for a clean-up, with a line for each object that was or could not be removed.
-fn cleanup_note(subject: &str, lines: &[String]) -> Note {
-    let (failed, removed): (Vec<&str>, Vec<&str>) =
-        lines.iter().map(String::as_str).partition(|line| cleanup::is_failure(line));
+fn cleanup_note(subject: &str, lines: &[String], not_removed: u32) -> Note {
+    let (removed, failed) = lines.split_at(lines.len().saturating_sub(not_removed as usize));
     if failed.is_empty() {
         let objects = count(removed.len(), "object");
         let text = format!("removed {objects} that lost specs left behind");

@@ -1,26 +1,19 @@
-//! Formats the result lines of a cluster clean-up. Workers send the lines as text, and the ledger and `run.json` store
-//! that text. The line prefixes are therefore a stable format, which only this module writes and parses.
+//! The result of a clean-up of a cluster.
 
-use std::fmt::Display;
-
-const FAILURE_PREFIX: &str = "could not ";
-
-/// The line for an object that was removed.
-pub fn removed_line(object: &str) -> String {
-    format!("removed {object}")
+/// What a clean-up has done, in lines for people.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CleanupLines {
+    /// One line for each object. Those of failures come last.
+    pub lines: Vec<String>,
+    /// How many of the lines are those of failures.
+    pub not_removed: u32,
 }
 
-/// The line for an object that could not be removed.
-pub fn not_removed_line(object: &str) -> String {
-    format!("{FAILURE_PREFIX}remove {object}")
-}
-
-/// The line for a clean-up that could not start.
-pub fn not_started_line(reason: &impl Display) -> String {
-    format!("{FAILURE_PREFIX}clean up: {reason}")
-}
-
-/// Whether a line reports that something could not be removed.
-pub fn is_failure(line: &str) -> bool {
-    line.starts_with(FAILURE_PREFIX)
+impl CleanupLines {
+    /// The lines of the objects that were removed, and those of the failures.
+    pub fn new(mut removed: Vec<String>, failed: Vec<String>) -> Self {
+        let not_removed = u32::try_from(failed.len()).unwrap_or(u32::MAX);
+        removed.extend(failed);
+        Self { lines: removed, not_removed }
+    }
 }

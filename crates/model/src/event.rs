@@ -297,8 +297,11 @@ pub enum EventKind {
     CleanedUp {
         /// The cluster.
         cluster: ClusterId,
-        /// One line per object.
+        /// One line per object. Those of failures come last.
         removed: Vec<String>,
+        /// How many of the lines are those of failures.
+        #[serde(default)]
+        not_removed: u32,
     },
     /// The run is being cancelled.
     Cancelling {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::cleanup::CleanupLines;
 use crate::ids::{Epoch, ProcessId, RunId, SessionId, TargetId, WorkerId};
 use crate::inventory::ListedProcess;
 pub use crate::process::{ProcessEvent, ProcessOrder, SessionFact, StartProcess, StopMode};
@@ -52,8 +53,8 @@ pub enum WorkerMessage {
         run: RunId,
         /// The process that had left the objects.
         process: ProcessId,
-        /// One line per object removed.
-        removed: Vec<String>,
+        /// The objects.
+        removed: CleanupLines,
     },
     /// The state of all suite processes of this worker. Sent once per epoch (a coordinator's term), after the first
     /// [`CoordinatorMessage::Welcome`]. It supersedes all earlier process events.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use multibeam_text::HintedText;
 use serde::{Deserialize, Serialize};
 
 /// A whole run.
@@ -64,7 +65,7 @@ impl DisruptiveSpecs {
     }
 
     /// Why the disruptive specs of `suite` must not run, and what to do about it. `None` if they may.
-    pub fn objection(self, suite: &SuiteSpec) -> Option<&'static str> {
+    pub fn objection(self, suite: &SuiteSpec) -> Option<HintedText> {
         let has_filter =
             suite.focus.iter().chain(&suite.label_filter).any(|text| !text.trim().is_empty())
                 || suite
@@ -74,15 +75,18 @@ impl DisruptiveSpecs {
         match self {
             Self::Allowed => None,
             Self::IfFiltered if has_filter => None,
-            Self::IfFiltered => Some(
-                r"no filter asks for them (hint: set suite.focus to ['\[Conformance\]']; to run them, set a suite.focus or suite.labelFilter that selects them)",
-            ),
-            Self::ForeignFilter => Some(
-                "only the earlier results ask for them (hint: choose the specs with --spec or --focus)",
-            ),
-            Self::UnnamedCluster => Some(
-                r"no cluster was named (hint: leave them out with --skip '\[Disruptive\]'; to run them, name the cluster with --kubeconfig or --context)",
-            ),
+            Self::IfFiltered => Some(HintedText::new(
+                "no filter asks for them",
+                r"set suite.focus to ['\[Conformance\]']; to run them, set a suite.focus or suite.labelFilter that selects them",
+            )),
+            Self::ForeignFilter => Some(HintedText::new(
+                "only the earlier results ask for them",
+                "choose the specs with --spec or --focus",
+            )),
+            Self::UnnamedCluster => Some(HintedText::new(
+                "no cluster was named",
+                r"leave them out with --skip '\[Disruptive\]'; to run them, name the cluster with --kubeconfig or --context",
+            )),
         }
     }
 }

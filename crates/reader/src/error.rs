@@ -7,6 +7,7 @@ use multibeam_conformance::input::InputError;
 use multibeam_conformance::junit::JunitError;
 use multibeam_ginkgo::report::ReportError;
 use multibeam_run_format::run_json::RunJsonError;
+use multibeam_text::Hinted;
 
 /// The file with the checksums, in the format of `sha256sum --check`.
 pub const CHECKSUMS_FILE: &str = "checksums.sha256";
@@ -64,100 +65,107 @@ pub enum NoResultsReason {
 }
 
 /// Why a result file is invalid.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say what the fields are")]
 pub enum FileError {
     /// Reading it failed.
-    #[error("cannot be read")]
+    #[message("cannot be read")]
     Read(#[from] io::Error),
     /// It is not a JUnit file.
     #[error(transparent)]
+    #[message("{_0}")]
     Junit(#[from] JunitError),
     /// It is not a JSON report of Ginkgo.
     #[error(transparent)]
+    #[message("{_0}")]
     Report(#[from] ReportError),
     /// It is not a `run.json`.
     #[error(transparent)]
+    #[message("{_0}")]
     Summary(#[from] RunJsonError),
     /// It is not a JSON object.
     #[error(transparent)]
+    #[message("{_0}")]
     Json(#[from] serde_json::Error),
     /// It has another format version.
-    #[error("expected format {expected}, found {found}")]
+    #[message("expected format {expected}, found {found}")]
     Format { expected: u32, found: u32 },
     /// A line of `go test -json` is damaged.
-    #[error("line {line}: expected an event of `go test -json`")]
+    #[message("line {line}: expected an event of `go test -json`")]
     Event { line: u64 },
     /// It is not in Sonobuoy's own format of results.
-    #[error("expected results in Sonobuoy's YAML: {0}")]
+    #[message("expected results in Sonobuoy's YAML: {_0}")]
     Yaml(String),
     /// It is not a `plugin.json` that this version can use.
-    #[error("expected format 1, the name of its directory, and plain names of nodes")]
+    #[message("expected format 1, the name of its directory, and plain names of nodes")]
     Plugin,
     /// A plugin's results directory has none of the files that its definition requires.
-    #[error("expected a file for the plugin's result-format and result-files")]
+    #[message("expected a file for the plugin's result-format and result-files")]
     NoResultFile,
     /// One of the [`limits`](crate::limits) is exceeded.
-    #[error("expected at most {most} {what}")]
+    #[message("expected at most {most} {what}")]
     Limit { most: u64, what: &'static str },
     /// The file does not match the checksum that was recorded when its run ended.
-    #[error(
-        "it is damaged, by the checksums of its run (hint: if you have changed it yourself, delete {CHECKSUMS_FILE})"
-    )]
+    #[message("it is damaged, by the checksums of its run")]
+    #[hint("if you have changed it yourself, delete {CHECKSUMS_FILE}")]
     Checksum,
     /// The file is in its run's list of checksums, but no longer exists.
-    #[error("it is missing (hint: if you have removed it yourself, delete {CHECKSUMS_FILE})")]
+    #[message("it is missing")]
+    #[hint("if you have removed it yourself, delete {CHECKSUMS_FILE}")]
     Missing,
 }
 
 /// A warning about input that was skipped or not understood.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say what the fields are")]
 pub enum Warning {
     /// Some results cannot be read, while others can.
     #[error(transparent)]
+    #[message("{_0}")]
     Unreadable(ReadError),
     /// A time is not understood.
-    #[error("{}: the time {text:?} is not understood, and is ignored", path.display())]
+    #[message("{}: the time {text:?} is not understood, and is ignored", path.display())]
     Time { path: PathBuf, text: String },
     /// A run's start time is later than tomorrow.
-    #[error("{}: its time is in the future, and is ignored", path.display())]
+    #[message("{}: its time is in the future, and is ignored", path.display())]
     Future { path: PathBuf },
     /// A case has a status or an element whose meaning is not known.
-    #[error("{}:{line}: {what} is not understood, so the test has no result", path.display())]
+    #[message("{}:{line}: {what} is not understood, so the test has no result", path.display())]
     Case { path: PathBuf, line: u64, what: String },
     /// A spec in a JSON report of Ginkgo has a state or a type whose meaning is not known.
-    #[error("{}: the state or type of {name:?} is not understood", path.display())]
+    #[message("{}: the state or type of {name:?} is not understood", path.display())]
     Spec { path: PathBuf, name: String },
     /// The output of `go test -json` contains lines that are not events.
-    #[error("{}:{line}: lines that are not events of `go test -json` are left out", path.display())]
+    #[message(
+        "{}:{line}: lines that are not events of `go test -json` are left out",
+        path.display()
+    )]
     Lines { path: PathBuf, line: u64 },
     /// A file has results in an unsupported format, such as NUnit's.
-    #[error("{} is left out: expected JUnit's <testsuite>, found {found}", path.display())]
+    #[message("{} is left out: expected JUnit's <testsuite>, found {found}", path.display())]
     Format { path: PathBuf, found: String },
     /// A symbolic link was skipped, although its name suggests a run or results.
-    #[error("{} is left out: links are not followed", path.display())]
+    #[message("{} is left out: links are not followed", path.display())]
     Link { path: PathBuf },
     /// A directory lies deeper than [`MAX_SEARCH_DEPTH`](crate::limits::MAX_SEARCH_DEPTH).
-    #[error("{} is left out: it is nested too deeply", path.display())]
+    #[message("{} is left out: it is nested too deeply", path.display())]
     Depth { path: PathBuf },
     /// A result file is next to run directories instead of inside one, so it belongs to no run.
-    #[error("{} is left out: it belongs to none of the runs beside it", path.display())]
+    #[message("{} is left out: it belongs to none of the runs beside it", path.display())]
     Stray { path: PathBuf },
     /// A directory looks like a run or a target, but has no file with tests.
-    #[error("{} has no results of tests", path.display())]
+    #[message("{} has no results of tests", path.display())]
     Empty { path: PathBuf },
     /// The directories that were interpreted as targets may actually be runs.
-    #[error(
-        "each of {targets} targets has a single run, such as {run:?} (hint: expected TARGET/RUN or RUN/TARGET, with a number or date as RUN)"
-    )]
+    #[message("each of {targets} targets has a single run, such as {run:?}")]
+    #[hint("expected TARGET/RUN or RUN/TARGET, with a number or date as RUN")]
     Layout { targets: usize, run: String },
     /// A target's runs can only be ordered by the modification times of their directories.
-    #[error(
-        "runs of {target} have no time in their files and no number in their names, so they are ordered by \
-         the modification times of their directories"
+    #[message(
+        "runs of {target} have no time in their files and no number in their names, so they are ordered by the \
+         modification times of their directories"
     )]
     Order { target: String },
 }

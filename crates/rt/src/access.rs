@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::{Either, Ready, ready};
+use multibeam_text::with_hint;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::transport::server::UdsConnectInfo;
@@ -89,16 +90,20 @@ impl RequireRole {
         let peer = identify_peer(request, self.plaintext)?;
         let roles = self.table.get(path).or_else(|| self.table.get(service));
         let Some(roles) = roles else {
-            return Err(Status::unimplemented(
-                "no such method is served here (hint: is this the address of another kind of service?)",
-            ));
+            return Err(Status::unimplemented(with_hint(
+                "no such method is served here",
+                "is this the address of another kind of service?",
+            )));
         };
         if roles.iter().any(|role| peer.may_act_as(*role)) {
             Ok(peer)
         } else {
-            Err(Status::permission_denied(format!(
-                "this certificate's role may not call {path} (hint: it is for {})",
-                roles.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(" or ")
+            Err(Status::permission_denied(with_hint(
+                format!("this certificate's role may not call {path}"),
+                format!(
+                    "it is for {}",
+                    roles.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(" or ")
+                ),
             )))
         }
     }
@@ -129,8 +134,9 @@ fn identify_peer<B>(request: &http::Request<B>, plaintext: bool) -> Result<Peer,
     if plaintext && loopback {
         return match tcp.and_then(|info| info.stranger.as_ref()) {
             None => Ok(Peer::Plaintext),
-            Some(stranger) => Err(Status::permission_denied(format!(
-                "the call is refused, because {stranger} (hint: --plaintext is for one user; others need certificates)"
+            Some(stranger) => Err(Status::permission_denied(with_hint(
+                format!("the call is refused, because {stranger}"),
+                "--plaintext is for one user; others need certificates",
             ))),
         };
     }

@@ -14,6 +14,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::thread::JoinHandle;
 
+use multibeam_text::Hinted;
 use tokio::sync::oneshot;
 
 pub use readiness::{Readiness, ReadinessLatch, UnreadyComponent};
@@ -21,10 +22,11 @@ pub use readiness::{Readiness, ReadinessLatch, UnreadyComponent};
 use crate::metrics::Metrics;
 
 /// The admin endpoints cannot be served.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum AdminError {
     /// The address cannot be used.
-    #[error("cannot serve the admin endpoints on {address} (hint: is the port in use?)")]
+    #[message("cannot serve the admin endpoints on {address}")]
+    #[hint("is the port in use?")]
     Bind {
         /// The address.
         address: SocketAddr,
@@ -33,7 +35,7 @@ pub enum AdminError {
         source: io::Error,
     },
     /// The thread or its runtime cannot be started.
-    #[error("cannot start the thread of the admin endpoints")]
+    #[message("cannot start the thread of the admin endpoints")]
     Thread(#[source] io::Error),
 }
 

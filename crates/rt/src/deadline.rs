@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use multibeam_text::with_hint;
 use tonic::Status;
 
 use crate::layer::{CallFuture, CallResult, wrapping_layer};
@@ -62,9 +63,9 @@ impl Deadlines {
         Box::pin(async move {
             response.await.unwrap_or_else(|_| {
                 tracing::warn!(path, ?deadline, "ended a call that was not answered in time");
-                let status = Status::deadline_exceeded(format!(
-                    "no answer within {} s (hint: the service is overloaded or stuck; try again)",
-                    deadline.as_secs()
+                let status = Status::deadline_exceeded(with_hint(
+                    format!("no answer within {} s", deadline.as_secs()),
+                    "the service is overloaded or stuck; try again",
                 ));
                 Ok(status.into_http())
             })

@@ -7,7 +7,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use multibeam_text::percent_encode;
+use multibeam_text::{Hinted, percent_encode};
 use rustls::pki_types::CertificateDer;
 
 /// The role of a service or person.
@@ -80,22 +80,22 @@ pub struct Identity {
 }
 
 /// A certificate does not identify its holder.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Hinted)]
 pub enum IdentityError {
     /// The certificate is not an X.509 certificate.
-    #[error("damaged certificate")]
+    #[message("damaged certificate")]
     Damaged(#[source] webpki::Error),
     /// The certificate does not have exactly one name that begins with `multibeam://`.
-    #[error(
-        "the certificate has {found} subject alternative names that begin with `multibeam://`, \
-         expected one (hint: generate certificates with `multibeam pki`)"
+    #[message(
+        "the certificate has {found} subject alternative names that begin with `multibeam://`, expected one"
     )]
+    #[hint("generate certificates with `multibeam pki`")]
     Count {
         /// How many there are.
         found: usize,
     },
     /// The name cannot be read.
-    #[error(
+    #[message(
         "`{uri}` does not name a holder, expected multibeam://role/<role>/<name or cluster>/<name>"
     )]
     Malformed {

@@ -6,7 +6,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use multibeam_text::percent_encode;
+use multibeam_text::{Hinted, percent_encode};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType, date_time_ymd,
@@ -32,16 +32,17 @@ const CA_NAME: &str = "multibeam authority";
 const CLOCK_SKEW_ALLOWANCE: Duration = Duration::from_secs(3600);
 
 /// A certificate cannot be generated.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum PkiError {
     /// A file already exists.
-    #[error("{path} exists and is never overwritten (hint: move it away, or use it)")]
+    #[message("{} exists and is never overwritten", path.display())]
+    #[hint("move it away, or use it")]
     Exists {
         /// The file.
         path: PathBuf,
     },
     /// A file cannot be read or written.
-    #[error("cannot {action} {path}")]
+    #[message("cannot {action} {}", path.display())]
     Io {
         /// The action that failed.
         action: &'static str,
@@ -52,10 +53,12 @@ pub enum PkiError {
         source: io::Error,
     },
     /// Generation failed, for example because of an invalid DNS name or a damaged key.
-    #[error("cannot generate the certificate (hint: are all host names plain DNS names?)")]
+    #[message("cannot generate the certificate")]
+    #[hint("are all host names plain DNS names?")]
     Generate(#[from] rcgen::Error),
     /// The new certificate does not work, so nothing was written.
-    #[error("the new certificate does not work (hint: ca.pem and ca.key may not belong together)")]
+    #[message("the new certificate does not work")]
+    #[hint("ca.pem and ca.key may not belong together")]
     Unusable(#[source] TlsError),
 }
 

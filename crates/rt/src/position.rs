@@ -9,6 +9,7 @@ mod tracker;
 use std::fmt;
 
 use http::{HeaderMap, HeaderValue};
+use multibeam_text::with_hint;
 
 pub use self::tracker::LedgerChange;
 pub(crate) use self::tracker::Tracker;
@@ -73,9 +74,9 @@ impl fmt::Display for Position {
 pub fn describe_different_ledgers(ledgers: &[(&str, LedgerId)]) -> Option<String> {
     ledgers.windows(2).any(|pair| pair[0].1 != pair[1].1).then(|| {
         let each = Vec::from_iter(ledgers.iter().map(|(url, id)| format!("{url} has ledger {id}")));
-        format!(
-            "one list of addresses leads to different ledgers: {} (hint: list the servers of only one of them)",
-            each.join(", ")
+        with_hint(
+            format!("one list of addresses leads to different ledgers: {}", each.join(", ")),
+            "list the servers of only one of them",
         )
     })
 }

@@ -10,6 +10,7 @@ mod sizes;
 use std::io::{self, IsTerminal};
 
 use multibeam_files::output;
+use multibeam_text::Hinted;
 #[cfg(feature = "otlp")]
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::filter::{EnvFilter, LevelFilter, ParseError};
@@ -44,10 +45,10 @@ pub enum LogFormat {
 }
 
 /// Telemetry cannot be started.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum TelemetryError {
     /// The filter cannot be parsed.
-    #[error(
+    #[message(
         "`{filter}` is not a valid log filter, expected something like `info,multibeam_worker=debug`"
     )]
     Filter {
@@ -58,11 +59,12 @@ pub enum TelemetryError {
         source: ParseError,
     },
     /// This process already has a subscriber.
-    #[error("telemetry was set up before")]
+    #[message("telemetry was set up before")]
     Twice(#[source] TryInitError),
     /// This build cannot export traces.
     #[cfg(not(feature = "otlp"))]
-    #[error("this build cannot export traces (hint: build with the feature `otlp`)")]
+    #[message("this build cannot export traces")]
+    #[hint("build with the feature `otlp`")]
     NoExporter,
 }
 

@@ -16,7 +16,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_text::ShownUrl;
+use multibeam_text::{Hinted, ShownUrl};
 use tokio::net::TcpListener;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
 
@@ -50,10 +50,10 @@ pub struct PemFiles {
 }
 
 /// TLS cannot be set up.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum TlsError {
     /// A file cannot be read.
-    #[error("cannot read {path}")]
+    #[message("cannot read {}", path.display())]
     Read {
         /// The file.
         path: PathBuf,
@@ -62,7 +62,7 @@ pub enum TlsError {
         source: io::Error,
     },
     /// A file lacks the expected PEM content.
-    #[error("{path} contains no {expected} in PEM format")]
+    #[message("{} contains no {expected} in PEM format", path.display())]
     Pem {
         /// The file.
         path: PathBuf,
@@ -70,10 +70,13 @@ pub enum TlsError {
         expected: &'static str,
     },
     /// The certificate was not issued by the CA, or it is not valid at this time.
-    #[error(
-        "{path} is not valid under {authority}: {} (hint: generate a new one with `multibeam pki`)",
-        explain(source)
+    #[message(
+        "{path} is not valid under {authority}: {}",
+        explain(source),
+        path = path.display(),
+        authority = authority.display()
     )]
+    #[hint("generate a new one with `multibeam pki`")]
     NotValid {
         /// The certificate.
         path: PathBuf,
@@ -84,7 +87,7 @@ pub enum TlsError {
         source: webpki::Error,
     },
     /// The certificate does not identify its holder.
-    #[error("{path} cannot be used")]
+    #[message("{} cannot be used", path.display())]
     Identity {
         /// The certificate.
         path: PathBuf,
@@ -93,7 +96,11 @@ pub enum TlsError {
         source: IdentityError,
     },
     /// The key belongs to another certificate.
-    #[error("the key {key} does not belong to the certificate {certificate}")]
+    #[message(
+        "the key {} does not belong to the certificate {certificate}",
+        key.display(),
+        certificate = certificate.display()
+    )]
     KeyMismatch {
         /// The key.
         key: PathBuf,
@@ -104,13 +111,14 @@ pub enum TlsError {
         source: rustls::Error,
     },
     /// Plain text was requested for an address that is not loopback.
-    #[error("{address} is not a loopback address, expected TLS (hint: give certificates)")]
+    #[message("{address} is not a loopback address, expected TLS")]
+    #[hint("give certificates")]
     PlaintextBeyondLoopback {
         /// The address.
         address: String,
     },
     /// The URL is not valid.
-    #[error(
+    #[message(
         "`{url}` is not the address of a service, expected something like {scheme}://host:port"
     )]
     BadUrl {
@@ -120,7 +128,10 @@ pub enum TlsError {
         scheme: &'static str,
     },
     /// A file is too large for a certificate or key.
-    #[error("{path} is larger than {limit} bytes, expected a certificate or key in PEM format")]
+    #[message(
+        "{} is larger than {limit} bytes, expected a certificate or key in PEM format",
+        path.display()
+    )]
     TooLarge {
         /// The file.
         path: PathBuf,
@@ -128,9 +139,8 @@ pub enum TlsError {
         limit: u64,
     },
     /// The new certificate names another holder. A running service cannot change its identity.
-    #[error(
-        "the certificate is now that of {found}, expected {expected} (hint: restart the service to use it)"
-    )]
+    #[message("the certificate is now that of {found}, expected {expected}")]
+    #[hint("restart the service to use it")]
     OtherHolder {
         /// The holder of the certificate that the service started with.
         expected: Identity,
@@ -138,7 +148,11 @@ pub enum TlsError {
         found: Identity,
     },
     /// The TLS library refuses the files.
-    #[error("cannot set up TLS with {certificate} and {authority}")]
+    #[message(
+        "cannot set up TLS with {} and {authority}",
+        certificate.display(),
+        authority = authority.display()
+    )]
     Setup {
         /// The certificate.
         certificate: PathBuf,

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
+use multibeam_text::Hinted;
 use tokio::net::{UnixListener, UnixStream};
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
@@ -36,28 +37,34 @@ pub struct SocketFile {
 }
 
 /// A socket cannot be used.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum SocketError {
     /// Another process is listening on the socket.
-    #[error("another process is listening on {path} (hint: the same run may be in progress)")]
+    #[message("another process is listening on {}", path.display())]
+    #[hint("the same run may be in progress")]
     InUse {
         /// The socket.
         path: PathBuf,
     },
     /// There is a file that is not a socket.
-    #[error("{path} exists and is not a socket (hint: move it away)")]
+    #[message("{} exists and is not a socket", path.display())]
+    #[hint("move it away")]
     NotASocket {
         /// The file.
         path: PathBuf,
     },
     /// The path has no directory or file name.
-    #[error("{path} is not a valid path for a socket, expected a file name in a directory")]
+    #[message(
+        "{} is not a valid path for a socket, expected a file name in a directory",
+        path.display()
+    )]
     BadPath {
         /// The path.
         path: PathBuf,
     },
     /// There is no socket, or nothing is listening on it.
-    #[error("nothing is listening on {path} (hint: has the run ended, or is this another run?)")]
+    #[message("nothing is listening on {}", path.display())]
+    #[hint("has the run ended, or is this another run?")]
     NotServed {
         /// The socket.
         path: PathBuf,
@@ -66,7 +73,7 @@ pub enum SocketError {
         source: io::Error,
     },
     /// Another I/O error.
-    #[error("cannot use the socket {path}")]
+    #[message("cannot use the socket {}", path.display())]
     Io {
         /// The socket.
         path: PathBuf,

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_files::{AtomicFile, read_at_most};
 use multibeam_run_format::layout::RunDirectory;
+use multibeam_text::with_hint;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
@@ -82,8 +83,9 @@ pub fn observe_phase(directory: &RunDirectory) -> Phase {
 pub(crate) fn read_stored_phase(directory: &RunDirectory) -> io::Result<Option<Phase>> {
     let json = read_file(&path(directory), MAX_BYTES).unwrap_or_default();
     match serde_json::from_slice::<PhaseFile<IgnoredAny>>(&json) {
-        Ok(PhaseFile { format, .. }) if format != FORMAT => Err(io::Error::other(format!(
-            "expected format {FORMAT} in phase.json, found {format} (hint: is it from a newer version of multibeam?)"
+        Ok(PhaseFile { format, .. }) if format != FORMAT => Err(io::Error::other(with_hint(
+            format!("expected format {FORMAT} in phase.json, found {format}"),
+            "is it from a newer version of multibeam?",
         ))),
         _ => Ok(serde_json::from_slice(&json).ok().map(|PhaseFile { phase, .. }| phase)),
     }

@@ -2,21 +2,21 @@
 
 use multibeam_ginkgo::render::RenderError;
 use multibeam_ginkgo::report::ReportError;
+use multibeam_text::Hinted;
 
 /// Why results could not be exported.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum ExportError {
     /// The report cannot be read.
-    #[error("cannot read the target's report.json")]
+    #[message("cannot read the target's report.json")]
     Report(#[from] ReportError),
     /// A spec cannot be converted to a JUnit case.
-    #[error("cannot convert a spec of the target's report.json to JUnit")]
+    #[message("cannot convert a spec of the target's report.json to JUnit")]
     Render(#[from] RenderError),
     /// A file does not have the expected length.
-    #[error(
-        "expected {file} to have {expected} bytes, found {found} (hint: is it still being written?)"
-    )]
+    #[message("expected {file} to have {expected} bytes, found {found}")]
+    #[hint("is it still being written?")]
     Length {
         /// The file.
         file: &'static str,
@@ -26,12 +26,12 @@ pub enum ExportError {
         found: u64,
     },
     /// The target has not ended.
-    #[error("the target has not ended, so it has no result yet")]
+    #[message("the target has not ended, so it has no result yet")]
     NotEnded,
     /// An I/O error.
-    #[error("cannot read or write")]
+    #[message("cannot read or write")]
     Io(#[from] std::io::Error),
     /// A small file cannot be written as JSON.
-    #[error("cannot write JSON")]
+    #[message("cannot write JSON")]
     Json(#[from] serde_json::Error),
 }

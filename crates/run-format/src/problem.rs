@@ -8,6 +8,7 @@ use std::fmt;
 
 use multibeam_model::judgement::Evidence;
 use multibeam_model::round::Round;
+use multibeam_text::with_hint;
 use serde::{Deserialize, Serialize};
 
 /// One reason why a job does not pass.
@@ -135,7 +136,7 @@ impl fmt::Display for Problem {
         match kind {
             ProblemKind::Incomplete => write!(f, "the run is incomplete"),
             ProblemKind::TriageUnfinished => {
-                write!(f, "the results are not examined yet (hint: resume the run)")
+                f.write_str(&with_hint("the results are not examined yet", "resume the run"))
             }
             ProblemKind::JobError => write!(f, "the run exited with an error"),
             ProblemKind::SuiteNode => write!(f, "a suite node failed"),
@@ -147,14 +148,17 @@ impl fmt::Display for Problem {
                 f,
                 "the suite fails when the specs of its stopped or lost processes run again: {subject}"
             ),
-            ProblemKind::Inseparable => write!(
-                f,
-                "cannot tell whether a known failure hides one of TestMain, because a spec that passed has the same text and labels: {subject} (hint: give one of them another text or label)"
-            ),
-            ProblemKind::TestMainUnchecked => write!(
-                f,
-                "a known failure, a stop, or a lost process hides the exit status of TestMain (hint: only a local run can check it, and only with the known failures)"
-            ),
+            ProblemKind::Inseparable => f.write_str(&with_hint(
+                format!(
+                    "cannot tell whether a known failure hides one of TestMain, because a spec that passed has the \
+                     same text and labels: {subject}"
+                ),
+                "give one of them another text or label",
+            )),
+            ProblemKind::TestMainUnchecked => f.write_str(&with_hint(
+                "a known failure, a stop, or a lost process hides the exit status of TestMain",
+                "only a local run can check it, and only with the known failures",
+            )),
             ProblemKind::Suite => write!(f, "the suite failed: {subject}"),
             ProblemKind::Plugin => write!(f, "plugin {subject} did not pass"),
             ProblemKind::NoResult => write!(f, "not every spec has a result"),
@@ -168,10 +172,10 @@ impl fmt::Display for Problem {
             ),
             ProblemKind::Failure => write!(f, "{subject:?} failed"),
             ProblemKind::RerunSpecMissing => write!(f, "the suite lacks or leaves out {subject:?}"),
-            ProblemKind::AllSkipped => write!(
-                f,
-                "this run shows nothing, because it has skipped all specs (hint: give the suite the arguments of the earlier run, and a cluster of the same kind)"
-            ),
+            ProblemKind::AllSkipped => f.write_str(&with_hint(
+                "this run shows nothing, because it has skipped all specs",
+                "give the suite the arguments of the earlier run, and a cluster of the same kind",
+            )),
             ProblemKind::FromOriginalRun => {
                 write!(f, "the earlier run lacks more than specs can make up for: {subject}")
             }

@@ -4,6 +4,7 @@ use std::fmt;
 
 use multibeam_model::idle_waits;
 use multibeam_model::outcome::Verdict;
+use multibeam_text::with_hint;
 use serde::{Deserialize, Serialize};
 
 use crate::run_json::{RunJson, TargetJson};
@@ -77,13 +78,14 @@ impl Remark {
     /// See [`RemarkKind::Shard`].
     pub fn shard(shard: impl fmt::Display) -> Self {
         let hint = "`multibeam merge` makes one run of all shards";
-        Self::of_kind(RemarkKind::Shard, format!("it is only shard {shard} (hint: {hint})"))
+        Self::of_kind(RemarkKind::Shard, with_hint(format!("it is only shard {shard}"), hint))
     }
 
     /// See [`RemarkKind::RequiredTestsUnknown`].
     pub fn required_tests_unknown(hint: &str) -> Self {
-        let text = format!(
-            "the required tests of its release are not known, so its suite's own list counts (hint: {hint})"
+        let text = with_hint(
+            "the required tests of its release are not known, so its suite's own list counts",
+            hint,
         );
         Self::of_kind(RemarkKind::RequiredTestsUnknown, text)
     }

@@ -11,12 +11,13 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::round::{Round, is_repeat_mode};
 use multibeam_model::run::RunMode;
 use multibeam_model::{SpecState, Timestamp};
+use multibeam_text::with_hint;
 use serde::{Deserialize, Serialize};
 
 use crate::cause::RecordedCause;
 use crate::layout::is_single_path_component;
 use crate::remark::Remark;
-use crate::sentences::TypedKeys;
+use crate::sentences;
 use crate::stored::is_forced_stop;
 use crate::summary::HaltCause;
 
@@ -356,7 +357,7 @@ impl RunJson {
         struct FormatHeader {
             format: u32,
         }
-        let mut summary: Self = serde_json::from_slice(bytes).map_err(|error| {
+        let summary = sentences::read(bytes).map_err(|error| {
             // A different format version may have different keys. If that is why parsing failed, report the version
             // instead of the JSON error.
             match serde_json::from_slice(bytes) {
@@ -369,7 +370,7 @@ impl RunJson {
         if summary.format != RUN_JSON_FORMAT {
             return Err(RunJsonError::Format { found: summary.format });
         }
-        serde_json::from_slice::<TypedKeys>(bytes)?.apply(&mut summary);
+
         match summary.targets.iter().find(|target| !is_single_path_component(&target.dir)) {
             Some(target) => Err(RunJsonError::Directory { dir: target.dir.clone() }),
             None => Ok(summary),
@@ -455,10 +456,12 @@ impl TargetJson {
         let cluster_count =
             BTreeSet::from_iter(self.sessions.iter().map(|session| &session.cluster)).len();
         (cluster_count > 1).then(|| {
-            format!(
-                "target {} ran on {cluster_count} clusters, and no such submission is known to have been accepted by the CNCF (hint: a run on one cluster, without shards, is the safe choice)",
+            let text = format!(
+                "target {} ran on {cluster_count} clusters, and no such submission is known to have been accepted by \
+                 the CNCF",
                 self.name
-            )
+            );
+            with_hint(text, "a run on one cluster, without shards, is the safe choice")
         })
     }
 

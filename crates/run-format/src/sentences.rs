@@ -14,9 +14,8 @@ use crate::summary::HaltCause;
 /// The typed keys of a file. They are read in a pass of their own, because `serde(flatten)` would keep all unknown keys
 /// in memory.
 #[derive(Deserialize)]
-pub(crate) struct TypedKeys {
-    #[serde(default)]
-    remarks: Vec<Remark>,
+struct TypedKeys {
+    remarks: Option<Vec<Remark>>,
     targets: Vec<TypedTargetKeys>,
 }
 
@@ -33,20 +32,31 @@ enum StoredCause {
     OfLaterRelease(IgnoredAny),
 }
 
-impl TypedKeys {
-    /// Replaces what was read from the sentences of the same file.
-    pub(crate) fn apply(self, run: &mut RunJson) {
-        let by_sentence: BTreeMap<String, Remark> =
-            self.remarks.into_iter().map(|remark| (remark.to_string(), remark)).collect();
-        for remark in run.not_certifiable.iter_mut().chain(&mut run.notes) {
-            if let Some(typed) = by_sentence.get(&remark.to_string()) {
-                remark.clone_from(typed);
-            }
+/// Reads a file. Only sentences without a typed key are parsed.
+pub(crate) fn read(bytes: &[u8]) -> serde_json::Result<RunJson> {
+    // This is the derived function, which leaves sentences as they are.
+    let mut run = RunJson::deserialize(&mut serde_json::Deserializer::from_slice(bytes))?;
+    let keys: TypedKeys = serde_json::from_slice(bytes)?;
+    match keys.remarks {
+        Some(remarks) => replace_remarks(&mut run, remarks),
+        None => stored::parse_remarks(&mut run),
+    }
+    for (target, keys) in run.targets.iter_mut().zip(keys.targets) {
+        match keys.not_run_cause {
+            Some(StoredCause::Known(cause)) => target.cause = Some(cause),
+            Some(StoredCause::OfLaterRelease(_)) => {}
+            None => stored::parse_cause_of(target),
         }
-        for (target, keys) in run.targets.iter_mut().zip(self.targets) {
-            if let Some(StoredCause::Known(cause)) = keys.not_run_cause {
-                target.cause = Some(cause);
-            }
+    }
+    Ok(run)
+}
+
+fn replace_remarks(run: &mut RunJson, typed: Vec<Remark>) {
+    let by_sentence: BTreeMap<String, Remark> =
+        typed.into_iter().map(|remark| (remark.to_string(), remark)).collect();
+    for remark in run.not_certifiable.iter_mut().chain(&mut run.notes) {
+        if let Some(typed) = by_sentence.get(&remark.text) {
+            remark.clone_from(typed);
         }
     }
 }
@@ -69,6 +79,7 @@ impl<'de> Deserialize<'de> for RunJson {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut run = Self::deserialize(deserializer)?;
         stored::parse_remarks(&mut run);
+        run.targets.iter_mut().for_each(stored::parse_cause_of);
         Ok(run)
     }
 }
@@ -105,7 +116,7 @@ pub(crate) mod remarks {
 
 /// Why specs of a target were not run, as a sentence.
 pub(crate) mod cause {
-    use super::{Deserialize, Deserializer, HaltCause, Serialize, Serializer, stored};
+    use super::{Deserialize, Deserializer, HaltCause, Serialize, Serializer};
 
     pub(crate) fn serialize<S: Serializer>(
         cause: &Option<HaltCause>,
@@ -117,7 +128,7 @@ pub(crate) mod cause {
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
         from: D,
     ) -> Result<Option<HaltCause>, D::Error> {
-        Ok(Option::<String>::deserialize(from)?.as_deref().map(stored::parse_cause))
+        Ok(Option::<String>::deserialize(from)?.map(HaltCause::described))
     }
 }
 

@@ -7,7 +7,7 @@ use multibeam_model::outcome::{NotRunCause, Verdict};
 
 use crate::problem::{Problem, ProblemKind};
 use crate::remark::{Remark, RemarkKind};
-use crate::run_json::RunJson;
+use crate::run_json::{RunJson, TargetJson};
 use crate::summary::HaltCause;
 use crate::triage::KnownFailureComparison;
 
@@ -52,8 +52,12 @@ fn remark_kind(text: &str) -> RemarkKind {
     }
 }
 
-/// Parses a target's `cause`.
-pub(crate) fn parse_cause(text: &str) -> HaltCause {
+/// Finds the kind of a target's `cause`, which is the stored sentence.
+pub(crate) fn parse_cause_of(target: &mut TargetJson) {
+    target.cause = target.cause.as_ref().map(|sentence| parse_cause(&sentence.to_string()));
+}
+
+fn parse_cause(text: &str) -> HaltCause {
     if let Some(detail) = text.strip_prefix("the before-suite failed: ") {
         return HaltCause::Other(NotRunCause::BeforeSuiteFailed(detail.to_owned()));
     }

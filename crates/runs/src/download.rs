@@ -12,6 +12,7 @@ use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{Chunk, FetchRequest, FollowRequest, FollowResponse};
 use multibeam_rt::backoff::{Recover as _, Recovery};
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_text::with_hint;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 use tonic::Status;
@@ -139,9 +140,10 @@ impl<T: Part> Download<T> {
             let fingerprint = message.as_ref().map(Part::fingerprint);
             let position = self.repeats.iter().position(|known| Some(*known) == fingerprint);
             if T::IS_ORDERED && !self.repeats.is_empty() && position != Some(0) {
-                return Err(Status::data_loss(
-                    "the download was interrupted, and the file has changed since (hint: try again)",
-                ));
+                return Err(Status::data_loss(with_hint(
+                    "the download was interrupted, and the file has changed since",
+                    "try again",
+                )));
             }
             match position {
                 Some(position) => drop(self.repeats.remove(position)),

@@ -5,6 +5,7 @@ use multibeam_reader::ReadError;
 use multibeam_reader::own::TargetReport;
 use multibeam_run_format::TargetJson;
 use multibeam_run_format::layout::REPORT_JSON;
+use multibeam_text::Hinted;
 use std::fs;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
@@ -38,10 +39,10 @@ use crate::run_json::{compose_run_summary, write_run_json};
 const MAX_CATALOG_BYTES: u64 = 256 << 20;
 
 /// A file cannot be fetched.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum FetchError {
     /// The request to the aggregator failed.
-    #[error("cannot get {file}: {}", status.message())]
+    #[message("cannot get {file}: {}", status.message())]
     Refused {
         /// The file.
         file: String,
@@ -50,16 +51,19 @@ pub enum FetchError {
     },
     /// The file cannot be written.
     #[error(transparent)]
+    #[message("{_0}")]
     Write(#[from] WriteError),
     /// The run's summary cannot be used.
-    #[error("cannot read {RUN_JSON} (hint: {})", source.hint())]
+    #[message("cannot read {RUN_JSON}")]
+    #[hint("{}", source.hint())]
     Summary {
         /// The parse error.
         #[from]
         source: RunJsonError,
     },
     /// The run's specification was written by another version.
-    #[error("cannot read {SPEC_JSON} (hint: is it from another version of multibeam?)")]
+    #[message("cannot read {SPEC_JSON}")]
+    #[hint("is it from another version of multibeam?")]
     Spec {
         /// The parse error.
         #[from]
@@ -78,7 +82,7 @@ impl From<FetchError> for Error {
             }
             FetchError::Summary { .. } | FetchError::Spec { .. } => ErrorKind::Environment,
         };
-        Self::from_source(kind, error)
+        Self::from_hinted(kind, error)
     }
 }
 

@@ -18,6 +18,7 @@ use multibeam_run_format::layout::HTML_REPORT;
 use multibeam_support::error::Error;
 use multibeam_support::files::write_file;
 use multibeam_support::notice::Notices;
+use multibeam_text::with_hint;
 
 use self::html_report::findings;
 use crate::checksums::{add_missing_checksums, has_final_checksums};
@@ -120,7 +121,7 @@ pub(crate) fn write_report_of(
 
 fn announce_missing_report(error: Error, notices: &Notices) {
     let _ = notices.announce_error(error);
-    notices.note("the run has no HTML report (hint: `multibeam report` generates it)");
+    notices.note(with_hint("the run has no HTML report", "`multibeam report` generates it"));
 }
 
 /// Rewrites the HTML report of a run, and no other file.

@@ -12,6 +12,7 @@ use multibeam_run_format::layout::{HTML_REPORT, RUN_JSON, RunDirectory};
 use multibeam_support::error::Error;
 use multibeam_support::files::{read_limited, write_file};
 use multibeam_support::notice::Notices;
+use multibeam_text::with_hint;
 
 use crate::checksums::write_with_checksum;
 use crate::find::read_summary;
@@ -44,10 +45,12 @@ pub fn scrub_old_secrets(path: &Path, notices: &Notices) {
         for (files, action) in [(cleaned, "removed"), (failed, "cannot remove")] {
             let files: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
             if !files.is_empty() {
-                notices.warn(format_args!(
-                    "{action} credentials that an earlier version has left in {} (hint: if you shared these \
-                     results, rotate the credentials)",
-                    files.join(", ")
+                notices.warn(with_hint(
+                    format!(
+                        "{action} credentials that an earlier version has left in {}",
+                        files.join(", ")
+                    ),
+                    "if you shared these results, rotate the credentials",
                 ));
             }
         }

@@ -12,6 +12,7 @@ use multibeam_model::secrets::ENCRYPTED_PREFIX;
 use multibeam_support::cache::ensure_private_dir;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
+use multibeam_text::with_hint;
 use nix::unistd::getuid;
 
 /// The length of the key in bytes.
@@ -58,8 +59,11 @@ fn load_or_create_key(notices: &Notices) -> Key {
     let load = |file: io::Result<PathBuf>| Key::read_or_create(&file?);
     let key = load(key_file()).or_else(|error| load(temporary_key_file()).or(Err(error)));
     key.unwrap_or_else(|error| {
-        notices.warn(format_args!(
-            "cannot keep a key for the run's secrets, so it may not be possible to resume it: {error} (hint: set XDG_STATE_HOME to a directory that you can write to)"
+        notices.warn(with_hint(
+            format!(
+                "cannot keep a key for the run's secrets, so it may not be possible to resume it: {error}"
+            ),
+            "set XDG_STATE_HOME to a directory that you can write to",
         ));
         Key::random()
     })

@@ -30,6 +30,7 @@ use multibeam_runs::grpc::{connect, roles};
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _, combine_results};
 use multibeam_support::location::Tls;
 use multibeam_support::notice::Notices;
+use multibeam_text::with_hint;
 use tokio::sync::mpsc;
 
 use crate::lifecycle::{
@@ -250,10 +251,11 @@ fn open_ledger(
     {
         let members =
             Vec::from_iter(members.iter().map(|(id, member)| format!("{id}={}", member.address)));
-        tracing::warn!(
-            "--member is ignored, because the members in --data are {} (hint: `multibeam aggregator add` and `remove` change them; to move them, restore a backup into a new, running group)",
-            members.join(" ")
+        let message = with_hint(
+            format!("--member is ignored, because the members in --data are {}", members.join(" ")),
+            "`multibeam aggregator add` and `remove` change them; to move them, restore a backup into a new, running group",
         );
+        tracing::warn!("{message}");
     }
     // A new member answers at this address until it has the stored ones. If they differed, it could get a vote and
     // then lose contact.

@@ -16,6 +16,7 @@ use multibeam_runs::grpc::{connect, site};
 use multibeam_support::error::Error;
 use multibeam_support::location::Tls;
 use multibeam_support::notice::Notices;
+use multibeam_text::format_hint;
 use tonic::{Response, Status};
 
 pub use self::backups::SavedBackup;
@@ -193,11 +194,12 @@ impl AggregatorGroup {
                 notices.info(format_args!(
                     "no answer from member {node} for {waited} s; still waiting"
                 ));
-                notices.info(format_args!(
-                    "  (hint: it must run with --join on an empty directory, be reachable at {}, and reach the others \
-                     at the addresses in `multibeam aggregator list`; the number of a removed member cannot be used again)",
+                let hint = format!(
+                    "it must run with --join on an empty directory, be reachable at {}, and reach the others at the \
+                     addresses in `multibeam aggregator list`; the number of a removed member cannot be used again",
                     member.address
-                ));
+                );
+                notices.info(format_args!("  {}", format_hint(hint)));
             }
             last_matched = Some(matched);
             tokio::time::sleep(POLL_INTERVAL).await;

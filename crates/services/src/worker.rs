@@ -234,7 +234,7 @@ fn watch_readiness(
         loop {
             match check_binary(&suite) {
                 Ok(()) => latch.set_ready(),
-                Err(reason) => latch.set_unready(reason),
+                Err(reason) => latch.set_unready(reason.to_string()),
             }
             tokio::time::sleep(SUITE_POLL_INTERVAL).await;
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_ginkgo::report::GoTime;
+use multibeam_text::Hinted;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -71,13 +72,15 @@ pub struct MergeRecord {
 }
 
 /// Why the record of a shard or of a merged run cannot be used.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum RecordError {
     /// The file is truncated, or is not a record.
     #[error(transparent)]
+    #[message("{_0}")]
     Json(#[from] serde_json::Error),
     /// The file has an unsupported format version.
-    #[error("expected format {FORMAT}, found {0} (hint: is it from a newer version of multibeam?)")]
+    #[message("expected format {FORMAT}, found {_0}")]
+    #[hint("is it from a newer version of multibeam?")]
     Format(u32),
 }
 

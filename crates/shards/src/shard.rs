@@ -5,6 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use multibeam_run_format::context::SHARD_LABEL;
+use multibeam_text::Hinted;
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of shards, which equals the job limit of a GitHub Actions matrix.
@@ -19,10 +20,9 @@ pub struct Shard {
 }
 
 /// The error for a text that is not a valid shard.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "expected a shard such as 2/4, got {0:?} (hint: shards are counted from 1, and there are at most {MAX_SHARDS})"
-)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Hinted)]
+#[message("expected a shard such as 2/4, got {_0:?}")]
+#[hint("shards are counted from 1, and there are at most {MAX_SHARDS}")]
 pub struct ShardError(String);
 
 impl Shard {

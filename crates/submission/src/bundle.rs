@@ -13,7 +13,7 @@ use multibeam_runs::certification::required_test_lists;
 use multibeam_support::clock::today;
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_support::notice::Notices;
-use multibeam_text::sanitize_line;
+use multibeam_text::{sanitize_line, with_hint};
 
 use super::choice::{RunPurpose, choose_targets};
 use super::evidence::ineligibility_reason;
@@ -151,8 +151,9 @@ fn reject_ineligible(runs: &[RunJson], selected_targets: &[String]) -> Result<()
 pub fn warn_about_example_values(keys: &[&str], notices: &Notices) {
     if !keys.is_empty() {
         let keys = keys.join(", ");
-        notices.note(format_args!(
-            "the product file still has example values: {keys} (hint: replace them with your own)"
+        notices.note(with_hint(
+            format!("the product file still has example values: {keys}"),
+            "replace them with your own",
         ));
     }
 }
@@ -181,8 +182,12 @@ fn qualifying_releases(file: &ProductFile, notices: &Notices) -> BTreeSet<MinorR
     let newest = required_test_lists().newest_release();
     match file.qualifying.last().copied() {
         Some(last) if last < newest => {
-            notices.note(format_args!(
-                "`qualifying` in the product file ends with {last}, but {newest} has been released, so it is ignored (hint: remove it)"
+            notices.note(with_hint(
+                format!(
+                    "`qualifying` in the product file ends with {last}, but {newest} has been released, so it is \
+                     ignored"
+                ),
+                "remove it",
             ));
             BTreeSet::new()
         }

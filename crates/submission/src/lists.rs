@@ -20,7 +20,7 @@ use multibeam_support::blocking::block_on;
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
 use multibeam_support::notice::Notices;
 use multibeam_text::release::upstream_release;
-use multibeam_text::{format_error_chain, sanitize_line};
+use multibeam_text::{Hinted, format_error_chain, sanitize_line, with_hint};
 use tokio::io::AsyncReadExt as _;
 
 /// How long a suite may take to print its list. Usually that takes a second.
@@ -30,10 +30,10 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(60);
 const LIST_FLAG: &str = "--list-conformance-tests";
 
 /// Why a list cannot be used.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum SourceError {
     /// The file cannot be read.
-    #[error("cannot read {path}")]
+    #[message("cannot read {}", path.display())]
     Read {
         /// The file.
         path: PathBuf,
@@ -42,7 +42,7 @@ pub enum SourceError {
         source: io::Error,
     },
     /// The suite cannot be started.
-    #[error("cannot start {path}")]
+    #[message("cannot start {}", path.display())]
     Start {
         /// The suite binary.
         path: PathBuf,
@@ -51,13 +51,17 @@ pub enum SourceError {
         source: io::Error,
     },
     /// The suite has not printed a list in time.
-    #[error("`{path} {LIST_FLAG}` did not print a list within {} s", LIST_TIMEOUT.as_secs())]
+    #[message(
+        "`{path} {LIST_FLAG}` did not print a list within {} s",
+        LIST_TIMEOUT.as_secs(),
+        path = path.display()
+    )]
     TooSlow {
         /// The suite binary.
         path: PathBuf,
     },
     /// The content or output is not a list.
-    #[error("{path}")]
+    #[message("{}", path.display())]
     Content {
         /// The file or binary.
         path: PathBuf,
@@ -66,10 +70,8 @@ pub enum SourceError {
         source: CatalogError,
     },
     /// The list of this release is not built in.
-    #[error(
-        "the list of {minor} is not built in, expected a release from {oldest} to {newest} \
-         (hint: give its conformance.yaml or suite binary instead)"
-    )]
+    #[message("the list of {minor} is not built in, expected a release from {oldest} to {newest}")]
+    #[hint("give its conformance.yaml or suite binary instead")]
     Unknown {
         /// The requested release.
         minor: MinorRelease,
@@ -79,7 +81,7 @@ pub enum SourceError {
         newest: MinorRelease,
     },
     /// A directory or an archive has the suite of another release.
-    #[error("expected the suite of {wanted}, but {path} is that of {found}")]
+    #[message("expected the suite of {wanted}, but {} is that of {found}", path.display())]
     OtherSuite {
         /// The suite.
         path: PathBuf,
@@ -89,10 +91,11 @@ pub enum SourceError {
         found: String,
     },
     /// The list of this release is not built in, and its suite cannot be downloaded.
-    #[error(
-        "the list of {release} is not built in, and its suite cannot be downloaded: {why}; {known} \
-         (hint: give its conformance.yaml or suite binary instead, or name a mirror or an image archive in \
-         MULTIBEAM_REGISTRY)"
+    #[message(
+        "the list of {release} is not built in, and its suite cannot be downloaded: {why}; {known}"
+    )]
+    #[hint(
+        "give its conformance.yaml or suite binary instead, or name a mirror or an image archive in MULTIBEAM_REGISTRY"
     )]
     NoSuite {
         /// The requested release.
@@ -130,9 +133,10 @@ pub fn require_single_release(releases: &BTreeSet<MinorRelease>, hint: &str) -> 
     }
     let releases: Vec<String> = releases.iter().map(ToString::to_string).collect();
     Err(Error::input(format!(
-        "expected only one release with --suite or --required, got {} (hint: {hint})",
+        "expected only one release with --suite or --required, got {}",
         releases.join(", ")
-    )))
+    ))
+    .hint(hint))
 }
 
 /// Loads the list that `name` refers to: a release, a conformance.yaml, or a suite binary. If `name` is both a release
@@ -170,8 +174,9 @@ pub fn test_lists_for_results(
     if let Some(Release { minor, .. }) =
         release_with_known_list.filter(|_| request.catalog.is_some())
     {
-        notices.note(format_args!(
-            "--suite is ignored, because the required tests of {minor} are known (hint: --required takes any list)"
+        notices.note(with_hint(
+            format!("--suite is ignored, because the required tests of {minor} are known"),
+            "--required takes any list",
         ));
     }
     lists

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use multibeam_support::error::Error;
 use multibeam_support::files::write_error;
 use multibeam_support::notice::Notices;
+use multibeam_text::with_hint;
 
 /// The lock is on a file, because `OutputDir` locks the directory itself whenever it records a file.
 const LOCK_FILE: &str = ".multibeam-bundle.lock";
@@ -66,8 +67,9 @@ fn lock_in(directory: &Path, notices: &Notices) -> io::Result<Option<File>> {
         }
         // Some network file systems have no locks.
         Err(TryLockError::Error(error)) => {
-            notices.warn(format_args!(
-                "cannot lock {directory}: {error} (hint: run only one `bundle` at a time there)"
+            notices.warn(with_hint(
+                format!("cannot lock {directory}: {error}"),
+                "run only one `bundle` at a time there",
             ));
             return Ok(Some(file));
         }

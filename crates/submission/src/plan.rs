@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_conformance::MinorRelease;
 use multibeam_run_format::{RunJson, TargetJson};
+use multibeam_text::Hinted;
 
 use crate::product_file::{EXAMPLE, Product, ProductFile, parse};
 
@@ -21,13 +22,12 @@ pub struct Submission<'a> {
 }
 
 /// Why targets cannot become submissions.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum PlanError {
     /// There is no such target.
-    #[error(
-        "expected one of the targets of the runs, got {name:?} (hint: the targets are {known})"
-    )]
+    #[message("expected one of the targets of the runs, got {name:?}")]
+    #[hint("the targets are {known}")]
     Unknown {
         /// The requested target.
         name: String,
@@ -35,9 +35,8 @@ pub enum PlanError {
         known: String,
     },
     /// A target has no results, because its test suite was never prepared.
-    #[error(
-        "target {target} of run {run} has no results, because it was never prepared (hint: choose other targets with --target)"
-    )]
+    #[message("target {target} of run {run} has no results, because it was never prepared")]
+    #[hint("choose other targets with --target")]
     NoSuite {
         /// Its run.
         run: String,
@@ -45,16 +44,18 @@ pub enum PlanError {
         target: String,
     },
     /// A target's suite binary reports no Kubernetes version.
-    #[error(
-        "expected a version such as v1.36.0 from the suite of target {target}, but it reports none (hint: only Kubernetes' own e2e.test can be used for certification)"
+    #[message(
+        "expected a version such as v1.36.0 from the suite of target {target}, but it reports none"
     )]
+    #[hint("only Kubernetes' own e2e.test can be used for certification")]
     NoRelease {
         /// The name of the target.
         target: String,
     },
     /// Two targets would be written to the same submission directory.
-    #[error(
-        "two targets for {directory}: {first} and {second} (hint: choose one with --target, or set another directory for one of them under `targets` in the product file)"
+    #[message("two targets for {directory}: {first} and {second}")]
+    #[hint(
+        "choose one with --target, or set another directory for one of them under `targets` in the product file"
     )]
     Twice {
         /// The directory.

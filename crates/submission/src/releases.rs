@@ -4,6 +4,7 @@ use multibeam_conformance::MinorRelease;
 use multibeam_support::blocking::block_on;
 use multibeam_support::error::{ErrorKind, OrFail as _};
 use multibeam_support::notice::Notices;
+use multibeam_text::with_hint;
 
 use super::online::newest_release;
 
@@ -19,8 +20,9 @@ pub fn resolve_latest_release(
     let fetched = block_on(newest_release()).or_fail(ErrorKind::Environment).flatten();
     fetched
         .inspect_err(|error| {
-            notices.note(format_args!(
-                "cannot find out which release is the newest: {error} (hint: set it with --latest)"
+            notices.note(with_hint(
+                format!("cannot find out which release is the newest: {error}"),
+                "set it with --latest",
             ));
         })
         .ok()

@@ -277,10 +277,11 @@ fn reject_other_files(directory: &Path) -> Result<(), Error> {
         let name = entry.map_err(failed)?.file_name();
         if !SUBMISSION_FILES.iter().any(|expected| name == *expected) {
             return Err(Error::input(format!(
-                "{} contains {}, which is not part of a submission (hint: move it away, or choose another directory with --to)",
+                "{} contains {}, which is not part of a submission",
                 directory.display(),
                 Path::new(&name).display()
-            )));
+            ))
+            .hint("move it away, or choose another directory with --to"));
         }
     }
     Ok(())

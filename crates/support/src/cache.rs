@@ -7,6 +7,7 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use multibeam_text::with_hint;
 use nix::unistd::{AccessFlags, Uid, access, getuid};
 
 use crate::notice::Notices;
@@ -61,9 +62,9 @@ fn choose_directory(
         // The directory may belong to another user, so it cannot be trusted.
         Err(_) => create_unique_dir(temp_root, user),
     };
-    let note = format!(
-        "{reason}; using {} (hint: set XDG_CACHE_HOME to another directory)",
-        fallback.display()
+    let note = with_hint(
+        format!("{reason}; using {}", fallback.display()),
+        "set XDG_CACHE_HOME to another directory",
     );
     (fallback, Some(note))
 }

@@ -12,7 +12,7 @@ use multibeam_reader::ReadError;
 use multibeam_rt::backoff::root_cause_message;
 use multibeam_run_format::ExportError;
 use multibeam_runfile::{Diagnostics, Severity, Styles};
-use multibeam_text::{format_error_chain, sanitize_line};
+use multibeam_text::{Hinted, HintedText, format_error_chain, sanitize_line, with_hints};
 use tonic::{Code, Status};
 
 /// An error for the user. It is displayed as one line with its causes, and [`Error::hints`] say what to do.
@@ -109,6 +109,20 @@ impl Error {
         error
     }
 
+    /// An error with this text and hint.
+    pub fn from_text(kind: ErrorKind, text: HintedText) -> Self {
+        let mut error = Self::new(kind, text.text);
+        error.0.hints.extend(text.hint);
+        error
+    }
+
+    /// Like [`Self::from_source`], but the hint of `source` becomes one of [`Self::hints`].
+    pub fn from_hinted(kind: ErrorKind, source: impl Hinted + Send + Sync + 'static) -> Self {
+        let mut error = Self::from_text(kind, HintedText::of(&source));
+        error.0.source = Some(AssertUnwindSafe(Box::new(source)));
+        error
+    }
+
     /// Keeps `source`, and adds its text to the message after a colon.
     #[must_use]
     pub fn caused_by(mut self, source: impl StdError + Send + Sync + 'static) -> Self {
@@ -185,8 +199,7 @@ impl fmt::Display for Error {
         if let Some(context) = self.context() {
             write!(f, "{context}: ")?;
         }
-        f.write_str(self.message())?;
-        self.hints().iter().try_for_each(|hint| write!(f, " (hint: {hint})"))?;
+        f.write_str(&with_hints(self.message(), self.hints()))?;
         self.later_errors().iter().try_for_each(|later| write!(f, "; {later}"))
     }
 }
@@ -221,14 +234,14 @@ impl From<InputError> for Error {
             }
             _ => true,
         };
-        Self::from_source(ErrorKind::input_if(is_input), error)
+        Self::from_hinted(ErrorKind::input_if(is_input), error)
     }
 }
 
 /// Results that cannot be exported are wrong input, unless the disk failed.
 impl From<ExportError> for Error {
     fn from(error: ExportError) -> Self {
-        Self::from_source(ErrorKind::input_if(!matches!(error, ExportError::Io(_))), error)
+        Self::from_hinted(ErrorKind::input_if(!matches!(error, ExportError::Io(_))), error)
     }
 }
 
@@ -264,13 +277,13 @@ impl From<OutputError> for Error {
 
 impl From<ImageError> for Error {
     fn from(error: ImageError) -> Self {
-        Self::from_source(ErrorKind::input_if(error.is_input_error()), error)
+        Self::from_hinted(ErrorKind::input_if(error.is_input_error()), error)
     }
 }
 
 impl From<StoreError> for Error {
     fn from(error: StoreError) -> Self {
-        Self::from_source(ErrorKind::input_if(error.is_user_error()), error)
+        Self::from_hinted(ErrorKind::input_if(error.is_user_error()), error)
     }
 }
 

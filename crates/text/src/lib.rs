@@ -6,6 +6,7 @@
 //! | [`width()`], [`fit_to_width`], [`pad`], [`shorten`], [`truncate_to_bytes`] | measuring and shortening |
 //! | [`count`], [`plural`], [`join_with_and`], [`format_byte_size`] | numbers and lists in sentences |
 //! | [`format_error_chain`] | an error in one line |
+//! | [`trait@Hinted`], [`with_hint`] | errors and warnings that say what to do |
 //! | [`ShownUrl`] | a URL without its credentials |
 //! | [`Table`], [`Line`] | aligned columns, and styled lines for a terminal |
 //! | [`message`] | shortening the message of a failure |
@@ -19,11 +20,16 @@
 //!
 //! This crate opens no file and reads no clock.
 
+// The derive macro names this crate, also in its own tests.
+#[cfg(test)]
+extern crate self as multibeam_text;
+
 mod causes;
 pub mod ci;
 pub mod csv;
 mod decode;
 pub mod github;
+mod hint;
 pub mod junit;
 mod line;
 pub mod markdown;
@@ -42,7 +48,9 @@ mod words;
 
 pub use causes::format_error_chain;
 pub use decode::{decode, decode_lossy};
+pub use hint::{Hinted, HintedText, format_hint, with_hint, with_hints};
 pub use line::{Line, Role, Style, paint_table};
+pub use multibeam_text_derive::Hinted;
 pub use retry_after::parse_retry_after;
 pub use safe::{
     escape_unprintable, escaped, is_unsafe, sanitize_line, sanitize_lines, without_colours,

@@ -17,6 +17,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use multibeam_text::with_hint;
 use tokio::sync::oneshot;
 
 use crate::guard::tree;
@@ -127,9 +128,12 @@ impl MemoryWatch {
         let (used, limit) = (used >> 20, memory.limit >> 20);
         tracing::warn!(pid, used, limit, "killing a suite process before it uses up the memory");
         // It may have ended a moment ago.
-        let _ = kill_request.send(format!(
-            "it was ended because it used {used} MiB, and this host gives all processes of the worker \
-             {limit} MiB together (hint: give the worker more memory or fewer processes)"
+        let _ = kill_request.send(with_hint(
+            format!(
+                "it was ended because it used {used} MiB, and this host gives all processes of the worker {limit} MiB \
+                 together"
+            ),
+            "give the worker more memory or fewer processes",
         ));
         Some(pid)
     }

@@ -3,6 +3,7 @@
 //! In the protobuf types, `news` is an event of a suite process, `Standing` is a worker's inventory (its list of
 //! processes), and `leaves` means that the worker is shutting down.
 
+use multibeam_model::cleanup::CleanupLines;
 use multibeam_model::incident::OutputCut;
 use multibeam_model::link::{
     ClusterIdentity, DiscoverySummary, Hello, PrepareError, ProcessEvent, SessionFact,
@@ -46,7 +47,8 @@ impl From<WorkerMessage> for wire::WorkerMessage {
                 Kind::CleanedUp(wire::CleanedUp {
                     run: run.0,
                     process: Some(process.into()),
-                    removed,
+                    removed: removed.lines,
+                    not_removed: removed.not_removed,
                 })
             }
             WorkerMessage::Inventory { epoch, processes } => Kind::Standing(wire::Standing {
@@ -96,7 +98,7 @@ impl TryFrom<wire::WorkerMessage> for WorkerMessage {
             Kind::CleanedUp(cleaned) => Self::CleanedUp {
                 run: RunId(cleaned.run),
                 process: shared::required_process_id(cleaned.process, &path.field("cleaned_up"))?,
-                removed: cleaned.removed,
+                removed: CleanupLines { lines: cleaned.removed, not_removed: cleaned.not_removed },
             },
             Kind::Standing(wire::Standing { epoch, processes }) => {
                 let processes = list_from_wire(processes, &path.field("standing"), "processes")?;

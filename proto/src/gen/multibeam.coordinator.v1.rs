@@ -403,9 +403,12 @@ pub struct CleanedUp {
     pub run: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub process: ::core::option::Option<ProcessId>,
-    /// One line per object removed.
+    /// One line for each object. Those of failures come last.
     #[prost(string, repeated, tag = "3")]
     pub removed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// How many of the lines are those of failures.
+    #[prost(uint32, tag = "4")]
+    pub not_removed: u32,
 }
 /// The state of all processes of this worker, sent once per epoch, after the welcome. It includes all earlier
 /// updates; only later ones are new.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use multibeam_model::cleanup::CleanupLines;
 use multibeam_model::incident::OutputCut;
 use multibeam_model::inventory::{ListedAttempt, ListedProcess};
 use multibeam_model::link::{
@@ -204,9 +205,12 @@ pub(crate) fn worker_message() -> impl Strategy<Value = WorkerMessage> {
             .prop_map(|(run, process, news)| WorkerMessage::Process { run, process, news }),
         (any::<bool>(), text())
             .prop_map(|(ready, detail)| WorkerMessage::ClusterReady { ready, detail }),
-        (run(), process(), vec(text(), 0..3)).prop_map(|(run, process, removed)| {
-            WorkerMessage::CleanedUp { run, process, removed }
-        }),
+        (run(), process(), vec(text(), 0..3), vec(text(), 0..3)).prop_map(
+            |(run, process, removed, failed)| {
+                let removed = CleanupLines::new(removed, failed);
+                WorkerMessage::CleanedUp { run, process, removed }
+            }
+        ),
         (any::<u64>(), vec((run(), listed_process()), 0..3)).prop_map(|(epoch, processes)| {
             WorkerMessage::Inventory { epoch: Epoch(epoch), processes }
         }),

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use multibeam_ledger::node::io::Input;
 use multibeam_model::command::{Change, Command};
+use multibeam_text::with_hint;
 
 use super::OwnerThread;
 use crate::error::LedgerError;
@@ -55,13 +56,11 @@ impl OwnerThread {
         if !was_nearly_full && space.is_below_reserve() {
             self.shared.is_disk_nearly_full.store(true, Ordering::Relaxed);
             let DiskSpace { free, total } = space;
-            tracing::warn!(
-                free,
-                total,
-                reserve = space.reserve(),
-                "the disk is nearly full: no reports are accepted until there is space again (hint: free some \
-                 space or enlarge the disk)"
+            let message = with_hint(
+                "the disk is nearly full: no reports are accepted until there is space again",
+                "free some space or enlarge the disk",
             );
+            tracing::warn!(free, total, reserve = space.reserve(), "{message}");
         }
         self.disk_space_monitor.checks_until_transfer =
             self.disk_space_monitor.checks_until_transfer.saturating_sub(1);

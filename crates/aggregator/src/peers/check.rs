@@ -8,18 +8,18 @@ use multibeam_ledger::node::disk::NodeId;
 use multibeam_ledger::node::envelope::{EnvelopeError, ReceivedMessage};
 use multibeam_rt::access::Peer;
 use multibeam_rt::identity::Role;
+use multibeam_text::Hinted;
 use tonic::{Code, Status};
 
 use super::config::{MAX_NAME_BYTES, MAX_RAFT_MESSAGE_BYTES, PeerConfig};
 
 /// Why incoming data is refused.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum Refusal {
     /// The message is from another group.
-    #[error(
-        "this member belongs to group `{own}`, the sender to group `{theirs}` (hint: start all members of a group with the same --group)"
-    )]
+    #[message("this member belongs to group `{own}`, the sender to group `{theirs}`")]
+    #[hint("start all members of a group with the same --group")]
     Group {
         /// The group of this member.
         own: String,
@@ -27,7 +27,8 @@ pub enum Refusal {
         theirs: String,
     },
     /// The message is for another member.
-    #[error("this is member {own}, not {meant} (hint: check the addresses in the list of members)")]
+    #[message("this is member {own}, not {meant}")]
+    #[hint("check the addresses in the list of members")]
     Receiver {
         /// This member.
         own: NodeId,
@@ -35,9 +36,8 @@ pub enum Refusal {
         meant: NodeId,
     },
     /// The sender's node id is 0, or is this member's own id.
-    #[error(
-        "member {own} was contacted by a sender with the number {from} (hint: each member needs its own number)"
-    )]
+    #[message("member {own} was contacted by a sender with the number {from}")]
+    #[hint("each member needs its own number")]
     Sender {
         /// The sender's node id.
         from: NodeId,
@@ -45,7 +45,7 @@ pub enum Refusal {
         own: NodeId,
     },
     /// The certificate names another member.
-    #[error(
+    #[message(
         "the certificate is that of aggregator {certified}, but the sender says that it is {from}"
     )]
     Certificate {
@@ -55,21 +55,22 @@ pub enum Refusal {
         from: NodeId,
     },
     /// The sender's data directory has been replaced since its first contact.
-    #[error(
-        "member {from} had another directory when it first connected, and has forgotten what was in that one (hint: remove the member, and add a new one with a new number)"
+    #[message(
+        "member {from} had another directory when it first connected, and has forgotten what was in that one"
     )]
+    #[hint("remove the member, and add a new one with a new number")]
     Directory {
         /// The sender.
         from: NodeId,
     },
     /// The id of the sender's data directory could not be saved to disk on first contact.
-    #[error("{0}")]
+    #[message("{_0}")]
     Unwritten(String),
     /// The caller is not an aggregator.
-    #[error("only aggregators may call this")]
+    #[message("only aggregators may call this")]
     Role,
     /// A message's sender or recipient differs from that of its envelope (the batch that carries it).
-    #[error("a message from {from} to {to} in an envelope from {envelope_from} to {envelope_to}")]
+    #[message("a message from {from} to {to} in an envelope from {envelope_from} to {envelope_to}")]
     Addressed {
         /// The sender, according to the message.
         from: NodeId,
@@ -81,16 +82,17 @@ pub enum Refusal {
         envelope_to: NodeId,
     },
     /// The sender's identity or announced command format changed within one stream.
-    #[error("a stream with several senders or formats")]
+    #[message("a stream with several senders or formats")]
     Mixed,
     /// A Raft message cannot be decoded.
     #[error(transparent)]
+    #[message("{_0}")]
     Message(#[from] EnvelopeError),
     /// A snapshot message came in an ordinary envelope, or a snapshot's header has another kind of message.
-    #[error("a message of a kind that is not sent this way")]
+    #[message("a message of a kind that is not sent this way")]
     Kind,
     /// A size or count exceeds its limit.
-    #[error("{what}: {found}, at most {most} are accepted")]
+    #[message("{what}: {found}, at most {most} are accepted")]
     TooMuch {
         /// The quantity that is limited.
         what: &'static str,
@@ -100,26 +102,28 @@ pub enum Refusal {
         most: u64,
     },
     /// The sender announced an invalid command format version.
-    #[error("the sender reads commands of format {found}, expected 1 to 255")]
+    #[message("the sender reads commands of format {found}, expected 1 to 255")]
     Format {
         /// The format.
         found: u32,
     },
     /// The parts of a snapshot are inconsistent.
-    #[error("a state that contradicts itself: {what}")]
+    #[message("a state that contradicts itself: {what}")]
     State {
         /// A description of the inconsistency.
         what: &'static str,
     },
     /// The data does not match its checksum.
-    #[error("{what} was damaged in transit")]
+    #[message("{what} was damaged in transit")]
     Damaged {
         /// The damaged part.
         what: &'static str,
     },
     /// The sender's ledger did not begin like this member's.
-    #[error(
-        "members {from} and {own} have different ledgers (hint: founders need the same --member list, or all the same backup; a later member needs an empty directory, --join, and `multibeam aggregator add`; if both have runs, stop them and back up both directories first)"
+    #[message("members {from} and {own} have different ledgers")]
+    #[hint(
+        "founders need the same --member list, or all the same backup; a later member needs an empty directory, \
+         --join, and `multibeam aggregator add`; if both have runs, stop them and back up both directories first"
     )]
     Origin {
         /// The sender.

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use multibeam_ledger::node::disk::NodeId;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_rt::access::Peer;
+use multibeam_text::with_hint;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
@@ -49,9 +50,10 @@ pub(super) async fn receive_message_stream(
     let checked = checked.unwrap_or_else(|error| Err(Refusal::Unwritten(error.to_string())));
     checked.map_err(|refusal| log_and_convert_refusal(shared, from, refusal))?;
     let mut registration = shared.register_stream(from).ok_or_else(|| {
-        Status::resource_exhausted(
-            "too many members are sending (hint: check the number of members)",
-        )
+        Status::resource_exhausted(with_hint(
+            "too many members are sending",
+            "check the number of members",
+        ))
     })?;
     let draining = pin!(shared.spawner.drain_signal().requested());
     tokio::select! {

@@ -14,7 +14,7 @@ use multibeam_proto::backups::{
     DescribeRequest, Description, RestoreRequest, SaveRequest, SaveResponse,
 };
 use multibeam_rt::tasks::Spawner;
-use multibeam_text::format_error_chain;
+use multibeam_text::{format_error_chain, with_hint};
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::spawn_blocking;
@@ -86,9 +86,10 @@ impl BackupService {
     fn require_no_runs(&self) -> Result<Description, Status> {
         let description = self.description();
         if description.runs > 0 {
-            return Err(Status::failed_precondition(
-                "this ledger has runs, which a restore would lose (hint: restore into aggregators with empty volumes or directories)",
-            ));
+            return Err(Status::failed_precondition(with_hint(
+                "this ledger has runs, which a restore would lose",
+                "restore into aggregators with empty volumes or directories",
+            )));
         }
         Ok(description)
     }
@@ -100,7 +101,10 @@ impl BackupService {
         answers: &mpsc::Sender<Result<Description, Status>>,
     ) -> Result<(), Status> {
         let _restoring = self.restoring.try_lock().map_err(|_| {
-            Status::aborted("another restore is in progress (hint: wait for its end, and name each member only once)")
+            Status::aborted(with_hint(
+                "another restore is in progress",
+                "wait for its end, and name each member only once",
+            ))
         })?;
         // If the client has vanished, reading its next step fails.
         let answer = async |description| drop(answers.send(Ok(description)).await);

@@ -14,6 +14,7 @@ use multibeam_proto::aggregator::v1::ledger_server::Ledger;
 use multibeam_proto::cancelled_runs::CancelledRuns;
 use multibeam_rt::access::Peer;
 use multibeam_rt::identity::{Identity, Role};
+use multibeam_text::with_hint;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Response, Status};
 
@@ -118,8 +119,11 @@ impl LedgerService {
         match name.filter(|name| peer.is_some_and(|peer| peer.may_serve_cluster(name))) {
             Some(_) => Ok(()),
             None => Err(LedgerError::Forbidden {
-                reason: format!(
-                    "this certificate may not report for the cluster of this session of run {run} (hint: each worker needs the certificate of its own cluster)"
+                reason: with_hint(
+                    format!(
+                        "this certificate may not report for the cluster of this session of run {run}"
+                    ),
+                    "each worker needs the certificate of its own cluster",
                 ),
             }),
         }

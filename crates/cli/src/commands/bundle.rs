@@ -6,6 +6,7 @@ use multibeam_conformance::report::{self, Format};
 use multibeam_conformance::{Verdict, VerificationReport};
 use multibeam_model::judgement::{Evidence, Judgement};
 use multibeam_submission::bundle::{Settings, SubmissionOutcome, create_submissions};
+use multibeam_text::with_hint;
 use serde::Serialize;
 
 use crate::args::{BundleArgs, ColorChoice};
@@ -51,9 +52,10 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
         }
     })?;
     if !refused.is_empty() {
-        print_note(
-            "refused submissions were not written (hint: --force writes them anyway, but the CNCF's bot will refuse them too)",
-        );
+        print_note(with_hint(
+            "refused submissions were not written",
+            "--force writes them anyway, but the CNCF's bot will refuse them too",
+        ));
     }
     // A submission that was written is what the user asked for, also with `--force`.
     let written = written.iter().map(|_| Evidence::Good);

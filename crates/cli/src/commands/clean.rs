@@ -12,6 +12,7 @@ use multibeam_runner::run_file::clusters::connection_settings;
 use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::load::load_run_file;
 use multibeam_runs::grpc::server::host_name;
+use multibeam_text::with_hint;
 
 use crate::args::{CleanArgs, ColorChoice};
 use crate::error::{CliError, Exit};
@@ -90,9 +91,10 @@ async fn survey_cluster(
 /// Asks the user to confirm the removal. Without a terminal, the answer is no.
 fn confirm_removal(object_count: usize) -> Result<bool, CliError> {
     if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
-        print_note(
-            "cannot ask for confirmation without a terminal, so nothing is removed (hint: use --yes)",
-        );
+        print_note(with_hint(
+            "cannot ask for confirmation without a terminal, so nothing is removed",
+            "use --yes",
+        ));
         return Ok(false);
     }
     print_stderr(format_args!("remove {}? [y/N] ", count(object_count, "object")));

@@ -11,6 +11,7 @@ use multibeam_runs::history::load_history_blocking;
 use multibeam_submission::lists::{load_list_by_name, load_list_from_file};
 use multibeam_submission::releases::resolve_latest_release;
 use multibeam_support::clock::today;
+use multibeam_text::with_hint;
 
 use crate::args::{
     ColorChoice, ConformanceArgs, ConformanceCommand, ListsArgs, ReleasesArgs, StatsArgs,
@@ -39,7 +40,7 @@ fn print_releases(args: &ReleasesArgs) -> Result<Exit, CliError> {
         warn_if_outdated(outdated.as_ref());
         if latest.is_none() && outdated.is_none() {
             let source = sanitize_line(&lists.source_of_newest());
-            print_note(format_args!("{source} (hint: --online asks Kubernetes)"));
+            print_note(with_hint(source, "--online asks Kubernetes"));
         }
     }
     print(|out| {
@@ -75,8 +76,9 @@ fn print_list(args: &ListsArgs) -> Result<Exit, CliError> {
         warn_if_outdated(outdated.as_ref());
         let releases_that_drop_tests = catalog.tests().filter_map(|test| catalog.dropped_by(test));
         if let Some(release) = releases_that_drop_tests.min() {
-            print_note(format_args!(
-                "some of these tests are not required from {release} on (hint: `multibeam conformance list {release}` leaves them out)"
+            print_note(with_hint(
+                format!("some of these tests are not required from {release} on"),
+                format!("`multibeam conformance list {release}` leaves them out"),
             ));
         }
     }

@@ -5,6 +5,7 @@ use multibeam_runner::suites::selection::nothing_to_run_error;
 use multibeam_runner::{Control, DetachedRun, InCluster, ProbeMode, Run};
 use multibeam_runs::find::mark_not_started;
 use multibeam_runs::paste::RunAt;
+use multibeam_text::with_hint;
 use multibeam_web::{WebDataSource, WebServer, serve_during};
 
 use crate::args::{ColorChoice, RunArgs};
@@ -25,9 +26,10 @@ pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliEr
             .hint("leave out --web, and show the run with `multibeam web`"));
     }
     if args.resume.is_none() && args.selection.args.iter().any(|arg| arg == "--resume") {
-        print_note(
-            "--resume after `--` is an argument of the suite (hint: to resume a run, put it before `--`)",
-        );
+        print_note(with_hint(
+            "--resume after `--` is an argument of the suite",
+            "to resume a run, put it before `--`",
+        ));
     }
     args.web.map(WebServer::require_loopback).transpose()?;
     let display = DisplayOptions { json: args.json, plain: args.plain, color };

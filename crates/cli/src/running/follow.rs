@@ -11,6 +11,7 @@ use multibeam_model::status::RunStatus;
 use multibeam_rt::drain::SignalDebouncer;
 use multibeam_runner::{Control, Event, Handle};
 use multibeam_support::notice::{Notice, Notices};
+use multibeam_text::with_hint;
 use procfs::process::Process;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -27,7 +28,9 @@ const TEARDOWN_NOTE_DELAY_SECS: u64 = 2;
 const TEARDOWN_NOTE_INTERVAL_SECS: u64 = 10;
 
 /// For a run on services, because Ctrl-C only stops a local run.
-const CANCEL_NOTICE: &str = "Ctrl-C cancels this run, in a terminal at the second press (hint: to keep a run going, start it with --detach, and follow it with `multibeam attach`)";
+const CANCEL_NOTICE: &str = "Ctrl-C cancels this run, in a terminal at the second press";
+const DETACH_HINT: &str =
+    "to keep a run going, start it with --detach, and follow it with `multibeam attach`";
 
 /// The error for output that is closed while the run continues. Other commands exit with 0 on a closed pipe, but here 0
 /// would be mistaken for a passed run.
@@ -149,7 +152,7 @@ async fn event_loop<T>(
                     signals = Some(signals.map_or_else(Signals::new, Ok)?);
                     if let CtrlCAction::Abort = ctrl_c {
                         ctrl_c = CtrlCAction::Cancel;
-                        print_message(CANCEL_NOTICE);
+                        print_message(with_hint(CANCEL_NOTICE, DETACH_HINT));
                     }
                     view = display.open_view();
                     match &ctrl_c {

@@ -9,6 +9,7 @@ use multibeam_kubernetes::cleanup::{CleanupEntry, LeftoverKind};
 use multibeam_kubernetes::{ClusterError, LockError};
 use multibeam_model::judgement::Evidence;
 use multibeam_runner::run_file::clusters::strip_cluster_prefix;
+use multibeam_text::with_hint;
 use serde::Serialize;
 
 use crate::terminal::{Line, Role, Style, count, short_duration, write_json};
@@ -166,7 +167,8 @@ pub(crate) fn write_leftovers(
             print(entry_line("left alone", Role::Dim, entry))?;
         }
         for run_or_tool in survey.busy.iter().filter(|_| leftover_count > 0) {
-            let suffix = if force { "" } else { ", so nothing is removed (hint: --force)" };
+            let suffix =
+                if force { String::new() } else { with_hint(", so nothing is removed", "--force") };
             let text = format!("this may be in use by {run_or_tool}{suffix}");
             print(Line::styled(Role::Warn, &format!("  {text}")))?;
         }

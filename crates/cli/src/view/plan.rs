@@ -18,6 +18,7 @@ use multibeam_forecast::{
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::ClusterId;
 use multibeam_model::run::RunSpec;
+use multibeam_text::with_hint;
 
 use crate::terminal::{count, short_duration};
 use crate::view::catalog::selected_indices;
@@ -47,8 +48,12 @@ pub(crate) struct PlanView<'a> {
 }
 
 /// Shown instead of a target's times if most of its durations are guesses.
-const UNKNOWN_TIME_TEXT: &str = "unknown: most durations are guesses (hint: the first run learns them, \
-                       and `multibeam durations import` reads earlier results)";
+fn unknown_time_text() -> String {
+    with_hint(
+        "unknown: most durations are guesses",
+        "the first run learns them, and `multibeam durations import` reads earlier results",
+    )
+}
 
 /// A row of the timeline chart: the groups that one suite process runs, including after restarts.
 #[derive(Clone, Debug, Default)]

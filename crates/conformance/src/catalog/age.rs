@@ -4,6 +4,7 @@ use std::fmt;
 
 use jiff::ToSpan as _;
 use jiff::civil::{Date, date};
+use multibeam_text::with_hint;
 use serde::{Serialize, Serializer};
 
 use crate::MinorRelease;
@@ -78,11 +79,15 @@ impl fmt::Display for OutdatedLists {
         let Self { made: generated_on, newest, lacking: missing_release, known: is_confirmed } =
             self;
         let release_status = if *is_confirmed { "is out" } else { "may be out by now" };
-        write!(
-            f,
-            "the newest known release is {newest}, and the built-in lists were made on {generated_on}; {missing_release} {release_status} \
-             (hint: `multibeam conformance list {missing_release}` gets its list from its suite, and keeps it)"
-        )
+        f.write_str(&with_hint(
+            format!(
+                "the newest known release is {newest}, and the built-in lists were made on {generated_on}; \
+                 {missing_release} {release_status}"
+            ),
+            format!(
+                "`multibeam conformance list {missing_release}` gets its list from its suite, and keeps it"
+            ),
+        ))
     }
 }
 

@@ -1,18 +1,20 @@
 //! Reads conformance.yaml: a list of mappings, of which only `codename`, `release`, and `description` are used.
 
+use multibeam_text::Hinted;
+
 use super::Test;
 use crate::limits::MAX_SMALL_FILE_BYTES;
 use crate::yaml::{self, Node, Value, YamlError};
 
 /// Why a text is not a list of conformance tests.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum CatalogError {
     /// It is not YAML.
-    #[error("expected the YAML of a conformance.yaml: {0}")]
+    #[message("expected the YAML of a conformance.yaml: {_0}")]
     Yaml(#[from] YamlError),
     /// It is YAML, but not a list of tests.
-    #[error("line {line}: expected a list of tests with `codename` and `release`, got {got}")]
+    #[message("line {line}: expected a list of tests with `codename` and `release`, got {got}")]
     Shape {
         /// Line, from 1.
         line: u64,
@@ -20,10 +22,13 @@ pub enum CatalogError {
         got: &'static str,
     },
     /// It has no tests.
-    #[error("expected a list of conformance tests, got none (hint: is it a conformance.yaml?)")]
+    #[message("expected a list of conformance tests, got none")]
+    #[hint("is it a conformance.yaml?")]
     Empty,
     /// It is too large.
-    #[error("larger than {MAX_SMALL_FILE_BYTES} bytes, too large for a list of conformance tests")]
+    #[message(
+        "larger than {MAX_SMALL_FILE_BYTES} bytes, too large for a list of conformance tests"
+    )]
     Size,
 }
 

@@ -2,12 +2,14 @@
 
 use std::io;
 
+use multibeam_text::Hinted;
+
 /// Why the files of a conformance submission or run could not be read.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum InputError {
     /// An I/O error.
-    #[error("cannot read {path}")]
+    #[message("cannot read {path}")]
     Io {
         /// The path.
         path: String,
@@ -16,13 +18,14 @@ pub enum InputError {
         source: io::Error,
     },
     /// Neither a file nor a directory.
-    #[error("{path} is neither a file nor a directory (hint: nothing else is opened)")]
+    #[message("{path} is neither a file nor a directory")]
+    #[hint("nothing else is opened")]
     Special {
         /// The path.
         path: String,
     },
     /// A file of an unknown kind.
-    #[error(
+    #[message(
         "{path}: expected a directory, a tar archive (plain, gzip, or zstd), e2e.log, or junit_01.xml"
     )]
     Unknown {
@@ -30,13 +33,14 @@ pub enum InputError {
         path: String,
     },
     /// There is nothing to verify.
-    #[error("{path}: nothing to verify, expected e2e.log and junit_01.xml somewhere in it")]
+    #[message("{path}: nothing to verify, expected e2e.log and junit_01.xml somewhere in it")]
     Nothing {
         /// The path.
         path: String,
     },
     /// Two files for the same purpose in one directory.
-    #[error("{path}: a second {what}, expected only one (hint: verify each pair by itself)")]
+    #[message("{path}: a second {what}, expected only one")]
+    #[hint("verify each pair by itself")]
     Twice {
         /// The path of the second one.
         path: String,
@@ -44,13 +48,14 @@ pub enum InputError {
         what: &'static str,
     },
     /// The same file twice in an archive.
-    #[error("{path} is in the archive twice, expected once (hint: create the archive again)")]
+    #[message("{path} is in the archive twice, expected once")]
+    #[hint("create the archive again")]
     Again {
         /// The path.
         path: String,
     },
     /// An archive that is damaged.
-    #[error("{path} cannot be read as an archive")]
+    #[message("{path} cannot be read as an archive")]
     Archive {
         /// The path.
         path: String,
@@ -59,7 +64,7 @@ pub enum InputError {
         source: io::Error,
     },
     /// An archive has an unsafe entry, such as a link or a device.
-    #[error("{path}: refused because of its entry {entry:?}: {fault}")]
+    #[message("{path}: refused because of its entry {entry:?}: {fault}")]
     Entry {
         /// The archive.
         path: String,
@@ -69,7 +74,7 @@ pub enum InputError {
         fault: EntryFault,
     },
     /// One of the [`limits`](crate::limits) is exceeded.
-    #[error("{path}: {what}")]
+    #[message("{path}: {what}")]
     Limit {
         /// The path.
         path: String,

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use multibeam_text::github;
+use multibeam_text::{github, with_hint};
 
 use super::outdated_warning;
 use super::paint::printable;
@@ -34,7 +34,7 @@ pub(super) fn write(out: &mut impl Write, verifications: &[VerificationReport]) 
                 if let Some(line) = finding.line {
                     location.push_str(&format!("line={line},"));
                 }
-                let text = escape_data(&format!("{} (hint: {})", finding.message, info.advice));
+                let text = escape_data(&with_hint(&finding.message, info.advice));
                 writeln!(out, "::{level} {location}title={}::{text}", escape_property(info.id))?;
             }
         }

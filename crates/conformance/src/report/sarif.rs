@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use multibeam_text::percent_encode_path;
+use multibeam_text::{percent_encode_path, with_hint};
 use serde_json::{Value, json};
 
 use super::outdated_warning;
@@ -62,7 +62,7 @@ fn results(outcome: &Outcome, report: &VerificationReport) -> Vec<Value> {
         let mut result = json!({
             "ruleId": rule.info().id,
             "level": self::level(level),
-            "message": {"text": format!("{} (hint: {})", finding.message, rule.info().advice)},
+            "message": {"text": with_hint(&finding.message, rule.info().advice)},
         });
         // Code scanning views hide results that have no location, so a finding without a file points to the verified
         // directory (`report.place`).

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use multibeam_text::with_hint;
+
 use super::context::RuleContext;
 use super::outcome::{Finding, OutcomeSink, Status};
 use super::table::Rule;
@@ -33,8 +35,9 @@ pub fn check_release_qualifies(
     if let Some(last) =
         qualifying.last().filter(|last| claimed > **last && request.latest.is_none())
     {
-        return Status::CouldNotTell(format!(
-            "{claimed} may not be out yet: the newest known release is {last} (hint: `verify` and `bundle` take --online or --latest)"
+        return Status::CouldNotTell(with_hint(
+            format!("{claimed} may not be out yet: the newest known release is {last}"),
+            "`verify` and `bundle` take --online or --latest",
         ));
     }
     let list = Vec::from_iter(qualifying.iter().map(ToString::to_string)).join(", ");

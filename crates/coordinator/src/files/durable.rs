@@ -8,6 +8,7 @@ use multibeam_model::attachment::{
 use multibeam_model::remark::{Remark, WorkerNotice};
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::TargetFile;
+use multibeam_text::with_hint;
 use tonic::Status;
 
 use super::folder::SUITE_FILES_DIRECTORY;
@@ -79,9 +80,13 @@ pub(super) async fn store_in_ledger(
         .attach_with_timeout(run, UncompressedAttachment { subject: key, version: 0, bytes })
         .await;
     if let (AttachOutcome::NoSpace, Ok(active)) = (outcome, hub.require_active()) {
-        let message = format!(
-            "the ledger has no space for some {description} ({} MiB for each run, compressed): they will be lost when the coordinator restarts (hint: `multibeam results` fetches them)",
-            quota.quota_bytes() >> 20
+        let message = with_hint(
+            format!(
+                "the ledger has no space for some {description} ({} MiB for each run, compressed): they will be lost \
+                 when the coordinator restarts",
+                quota.quota_bytes() >> 20
+            ),
+            "`multibeam results` fetches them",
         );
         let notice = WorkerNotice::Remark(Remark::Warning { message });
         let _ = active.send(HubMessage::Notice { run: run.clone(), target, notice }).await;

@@ -17,6 +17,7 @@ use multibeam_model::run::TargetSpec;
 use multibeam_model::{ClusterId, GroupId, Moment, TargetId, Timestamp, WorkerId};
 use multibeam_text::release::MinorRelease;
 use multibeam_text::version::ClusterVersion;
+use multibeam_text::{Hinted, with_hint};
 
 use super::ActiveRun;
 use super::suite::SuiteDigests;
@@ -33,19 +34,21 @@ const MAX_SERIAL_NAME_BYTES: usize = 1_900_000;
 const TYPICAL_AUTO_PROCESSES: u32 = 20;
 
 /// Why a target cannot run on its clusters.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 enum ClusterMismatch {
-    #[error(
-        "clusters {first} and {name} are the same (its kube-system namespace has the UID {uid}) (hint: name it once)"
+    #[message(
+        "clusters {first} and {name} are the same (its kube-system namespace has the UID {uid})"
     )]
+    #[hint("name it once")]
     Duplicate { first: String, name: String, uid: String },
-    #[error(
-        "{0} (hint: all clusters of a target must have one version, except for the vendor's build)"
-    )]
+    #[message("{_0}")]
+    #[hint("all clusters of a target must have one version, except for the vendor's build")]
     MixedVersions(String),
-    #[error("{0} (hint: in a certified run, all clusters of a target must have one version)")]
+    #[message("{_0}")]
+    #[hint("in a certified run, all clusters of a target must have one version")]
     MixedBuilds(String),
-    #[error("{0} (hint: a certified run needs the same minor version)")]
+    #[message("{_0}")]
+    #[hint("a certified run needs the same minor version")]
     Uncertifiable(String),
 }
 
@@ -176,7 +179,7 @@ impl ActiveRun {
         }
         let suite = &self.spec.targets[target.0 as usize].suite;
         if let Err(reason) = catalog.check_disruptive_specs(self.spec.disruptive_specs, suite) {
-            return self.refuse_target(target, reason, now);
+            return self.refuse_target(target, reason.to_string(), now);
         }
         if let Err(reason) = self.check_serial_names(target, &catalog) {
             return self.refuse_target(target, reason, now);
@@ -199,12 +202,16 @@ impl ActiveRun {
         let patterns = catalog.skip_all_serial_but(&BTreeSet::new());
         match patterns.map(|patterns| patterns.iter().map(String::len).sum()) {
             Ok(0..=MAX_SERIAL_NAME_BYTES) => Ok(()),
-            Ok(bytes) => Err(format!(
-                "the serial specs cannot be divided over clusters: expected at most {MAX_SERIAL_NAME_BYTES} bytes of \
-                 names, got {bytes} (hint: select fewer serial specs, or give the target one cluster)"
+            Ok(bytes) => Err(with_hint(
+                format!(
+                    "the serial specs cannot be divided over clusters: expected at most {MAX_SERIAL_NAME_BYTES} bytes \
+                     of names, got {bytes}"
+                ),
+                "select fewer serial specs, or give the target one cluster",
             )),
-            Err(error) => Err(format!(
-                "the serial specs cannot be divided over clusters: {error} (hint: give the target one cluster)"
+            Err(error) => Err(with_hint(
+                format!("the serial specs cannot be divided over clusters: {error}"),
+                "give the target one cluster",
             )),
         }
     }
@@ -258,8 +265,11 @@ impl ActiveRun {
         let runs_one_at_a_time =
             parallel_groups().count() == 1 || self.spec.limits.concurrency.per_cluster == Some(1);
         if disruptive > 0 && !runs_one_at_a_time {
-            let message = format!(
-                "[Disruptive] specs ({disruptive} selected) may run beside others, and make them fail (hint: `multibeam run` runs them alone)"
+            let message = with_hint(
+                format!(
+                    "[Disruptive] specs ({disruptive} selected) may run beside others, and make them fail"
+                ),
+                "`multibeam run` runs them alone",
             );
             self.publish(EventKind::warning(message));
         }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use multibeam_model::link::CoordinatorMessage;
 use multibeam_model::{ClusterId, Moment, TargetId, WorkerId};
 use multibeam_sched::Input;
+use multibeam_text::{Hinted, with_hint};
 
 use super::{ActiveRun, TargetState};
 
@@ -31,24 +32,21 @@ enum SuiteVote {
 }
 
 /// How a worker's suite differs from that of its target. Digests are shortened.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 enum SuiteMismatch {
-    #[error(
-        "its suite has changed since the run started: the binary (SHA-256 {0}) or its list of specs differs \
-         (hint: restore the original binary and arguments, or start a new run)"
+    #[message(
+        "its suite has changed since the run started: the binary (SHA-256 {_0}) or its list of specs differs"
     )]
+    #[hint("restore the original binary and arguments, or start a new run")]
     Changed(String),
-    #[error(
-        "its suite has the SHA-256 {suite}, that of the run has {expected} (hint: give it the same binary, or say in the run file which one is meant: suite.sha256)"
-    )]
+    #[message("its suite has the SHA-256 {suite}, that of the run has {expected}")]
+    #[hint("give it the same binary, or say in the run file which one is meant: suite.sha256")]
     NotRequested { suite: String, expected: String },
-    #[error(
-        "its suite has the SHA-256 {suite}, that of worker {first} has {known} (hint: give all workers of a target the same binary)"
-    )]
+    #[message("its suite has the SHA-256 {suite}, that of worker {first} has {known}")]
+    #[hint("give all workers of a target the same binary")]
     OtherBinary { suite: String, first: WorkerId, known: String },
-    #[error(
-        "its suite lists other specs than that of worker {0} (hint: do arguments or environment differ?)"
-    )]
+    #[message("its suite lists other specs than that of worker {_0}")]
+    #[hint("do arguments or environment differ?")]
     OtherSpecs(WorkerId),
 }
 
@@ -225,14 +223,21 @@ fn explain_tie(
 ) -> String {
     let digest = |worker| answers.get(worker).map_or("", |digests| short_digest(&digests.binary));
     if digest(first) == digest(second) {
-        return format!(
-            "the suite lists other specs on worker {second} than on worker {first}, and most of the workers decide (hint: do arguments or environment differ?)"
+        return with_hint(
+            format!(
+                "the suite lists other specs on worker {second} than on worker {first}, and most of the workers decide"
+            ),
+            "do arguments or environment differ?",
         );
     }
-    format!(
-        "its workers have different suites, and nothing says which one is meant: that of worker {first} has the SHA-256 {}, that of worker {second} has {} (hint: give all the same binary, or set suite.sha256 in the run file)",
-        digest(first),
-        digest(second)
+    with_hint(
+        format!(
+            "its workers have different suites, and nothing says which one is meant: that of worker {first} has the \
+             SHA-256 {}, that of worker {second} has {}",
+            digest(first),
+            digest(second)
+        ),
+        "give all the same binary, or set suite.sha256 in the run file",
     )
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use multibeam_model::RunId;
 use multibeam_model::command::{Change, Command};
 use multibeam_proto::coordinator::v1::{CancelRequest, CancelResponse};
+use multibeam_text::with_hint;
 use tonic::Status;
 
 use super::{CoordinatorService, fail_on_refusal};
@@ -47,10 +48,14 @@ impl CoordinatorService {
     async fn kill_without_ledger(&self, run: RunId, record: Command) -> Result<Status, Status> {
         // A service can wait for its ledger. The process of a single run has to exit.
         let (message, outcome) = if self.hub.ledger.is_service {
-            let outcome = "ends when the ledger is back (hint: if another coordinator takes over first, cancel it again)";
+            let outcome = with_hint(
+                "ends when the ledger is back",
+                "if another coordinator takes over first, cancel it again",
+            );
             (HubMessage::CancelUnrecorded { run, record }, outcome.to_owned())
         } else {
-            let outcome = format!("stays open (hint: `multibeam run --resume {run}` continues it)");
+            let outcome =
+                with_hint("stays open", format!("`multibeam run --resume {run}` continues it"));
             (HubMessage::Abandon { run }, outcome)
         };
         self.hub.require_active()?.send(message).await?;
@@ -68,7 +73,7 @@ impl CoordinatorService {
         let hint = format!(
             "`multibeam status {run}` and `multibeam cancel --force {run}` work without the ledger"
         );
-        Status::new(status.code(), format!("{} (hint: {hint})", status.message()))
+        Status::new(status.code(), with_hint(status.message(), hint))
     }
 
     /// Whether a run has ended. The ledger is not queried for a run in progress, so that the run can be killed while

@@ -7,6 +7,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::record::{RunRecord, TargetEnd};
 use multibeam_model::{LossCause, RunId};
 use multibeam_sched::RecoveredRun;
+use multibeam_text::with_hint;
 use tonic::Status;
 
 use super::{CoordinatorService, fail_on_refusal};
@@ -95,8 +96,9 @@ impl CoordinatorService {
     async fn ensure_not_running(&self, run: &RunId) -> Result<(), Status> {
         let current = self.hub.ask(|reply| HubMessage::Watch { run: run.clone(), reply }).await?;
         if current.is_some_and(|subscription| subscription.status.verdict.is_none()) {
-            Err(Status::already_exists(format!(
-                "run {run} is in progress (hint: `multibeam attach {run}` follows it)"
+            Err(Status::already_exists(with_hint(
+                format!("run {run} is in progress"),
+                format!("`multibeam attach {run}` follows it"),
             )))
         } else {
             Ok(())
@@ -107,9 +109,9 @@ impl CoordinatorService {
 fn ensure_resumable(record: &RunRecord, force: bool, allow_complete: bool) -> Result<(), Status> {
     let refuse = |text: String| Err(Status::failed_precondition(text));
     if record.cancelled.is_some() && !force {
-        return refuse(format!(
-            "run {} was cancelled (hint: --force resumes it anyway)",
-            record.run
+        return refuse(with_hint(
+            format!("run {} was cancelled", record.run),
+            "--force resumes it anyway",
         ));
     }
     let spec = parse_run_spec(&record.spec)?;

@@ -6,6 +6,7 @@ use multibeam_model::RunId;
 use multibeam_model::event::EventKind;
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::watch_response::Update;
+use multibeam_text::with_hint;
 use tokio::sync::{broadcast, mpsc};
 use tonic::Status;
 
@@ -22,13 +23,17 @@ impl CoordinatorService {
         let subscription =
             self.hub.ask(|reply| HubMessage::Watch { run: run.clone(), reply }).await?;
         subscription.ok_or_else(|| {
-            let reason = match self.hub.aggregators().last_ledger_change() {
-                None => " (hint: `multibeam runs` lists all runs)".to_owned(),
-                Some(change) => format!(
-                    ", and {change} (hint: if `multibeam runs` does not list it, submit it again)"
+            let message = match self.hub.aggregators().last_ledger_change() {
+                None => with_hint(
+                    format!("run {run} is not running"),
+                    "`multibeam runs` lists all runs",
+                ),
+                Some(change) => with_hint(
+                    format!("run {run} is not running, and {change}"),
+                    "if `multibeam runs` does not list it, submit it again",
                 ),
             };
-            let mut status = Status::not_found(format!("run {run} is not running{reason}"));
+            let mut status = Status::not_found(message);
             self.hub.ledger.describe_in(status.metadata_mut());
             status
         })
@@ -70,8 +75,15 @@ impl CoordinatorService {
                     Update::SnapshotJson(to_json_bytes(&resubscribed.status)?)
                 }
                 Err(broadcast::error::RecvError::Closed) => {
-                    return Err(Status::aborted(format!(
-                        "this coordinator no longer has run {run}: the ledger failed, or another coordinator is active (hint: `multibeam attach {run}` follows it there; if no coordinator has it, `multibeam run --resume {run}` continues it)"
+                    return Err(Status::aborted(with_hint(
+                        format!(
+                            "this coordinator no longer has run {run}: the ledger failed, or another coordinator is \
+                             active"
+                        ),
+                        format!(
+                            "`multibeam attach {run}` follows it there; if no coordinator has it, `multibeam run \
+                             --resume {run}` continues it"
+                        ),
                     )));
                 }
             };

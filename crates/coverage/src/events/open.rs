@@ -4,6 +4,7 @@ use std::io::{self, BufReader, Read};
 
 use encoding_rs_io::DecodeReaderBytes;
 use multibeam_files::{ArchiveFormat, Gzip, read_head};
+use multibeam_text::with_hint;
 
 /// How many leading bytes are used to detect a log's format.
 pub(super) const HEAD_BYTES: usize = 64 << 10;
@@ -22,7 +23,7 @@ pub(super) fn decompress(mut input: BoxedReader) -> io::Result<BoxedReader> {
     let format = ArchiveFormat::from_head(&magic);
     let stream = BufReader::with_capacity(HEAD_BYTES, io::Cursor::new(magic).chain(input));
     let unsupported = |name: &str| {
-        let message = format!("expected gzip or zstd, found {name} (hint: unpack it first)");
+        let message = with_hint(format!("expected gzip or zstd, found {name}"), "unpack it first");
         Err(io::Error::new(io::ErrorKind::InvalidData, message))
     };
     match format {

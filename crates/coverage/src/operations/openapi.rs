@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use multibeam_conformance::MinorRelease;
-use multibeam_text::decode;
+use multibeam_text::{Hinted, decode};
 use serde::de::{Error as _, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
@@ -37,20 +37,18 @@ pub struct OpenApiDescription {
 }
 
 /// Why a file is not a usable OpenAPI description.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum DescriptionError {
     /// It is not JSON, or does not have the expected structure.
-    #[error(
-        "expected an OpenAPI description of version 2 (hint: `kubectl get --raw /openapi/v2` prints that of a cluster)"
-    )]
+    #[message("expected an OpenAPI description of version 2")]
+    #[hint("`kubectl get --raw /openapi/v2` prints that of a cluster")]
     Json(#[source] serde_json::Error),
     /// It is OpenAPI 3 or later. That is unsupported, because Kubernetes splits it into one document per API group.
-    #[error(
-        "expected an OpenAPI description of version 2, found version {0} (hint: `kubectl get --raw /openapi/v2` prints that of a cluster)"
-    )]
+    #[message("expected an OpenAPI description of version 2, found version {_0}")]
+    #[hint("`kubectl get --raw /openapi/v2` prints that of a cluster")]
     Version(String),
     /// It has no operations.
-    #[error("the OpenAPI description has no operations")]
+    #[message("the OpenAPI description has no operations")]
     Empty,
 }
 

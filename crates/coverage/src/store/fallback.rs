@@ -4,6 +4,7 @@
 use std::fmt;
 
 use multibeam_conformance::MinorRelease;
+use multibeam_text::with_hint;
 use rusqlite::{Connection, OptionalExtension as _};
 
 use super::{Store, StoreError, decode_release, encode_release};
@@ -36,14 +37,19 @@ pub enum ReleaseFallback {
 impl fmt::Display for ReleaseFallback {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Operations { release, earlier } => write!(
-                f,
-                "the operations of {release} are unknown, so those of {earlier} are used, and newer ones are missing (hint: `kubectl get --raw /openapi/v2 | multibeam coverage add --openapi -` adds them)"
-            ),
-            Self::Exceptions { release, earlier } => write!(
-                f,
-                "{release} is judged by the list of {earlier} of operations that need no conformance test (hint: `multibeam coverage gate --not-eligible FILE` takes a newer one)"
-            ),
+            Self::Operations { release, earlier } => f.write_str(&with_hint(
+                format!(
+                    "the operations of {release} are unknown, so those of {earlier} are used, and newer ones are \
+                     missing"
+                ),
+                "`kubectl get --raw /openapi/v2 | multibeam coverage add --openapi -` adds them",
+            )),
+            Self::Exceptions { release, earlier } => f.write_str(&with_hint(
+                format!(
+                    "{release} is judged by the list of {earlier} of operations that need no conformance test"
+                ),
+                "`multibeam coverage gate --not-eligible FILE` takes a newer one",
+            )),
         }
     }
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use multibeam_text::Hinted;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A duration, written as in Go: hours, minutes, seconds, and milliseconds in this order, each at
@@ -22,8 +23,9 @@ const MAX_DIGITS: usize = 9;
 const UNITS: [(&str, u64); 4] = [("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 
 /// Why a text is not a duration.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("not a duration (hint: {hint})")]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Hinted)]
+#[message("not a duration")]
+#[hint("{hint}")]
 pub struct ParseDurationError {
     hint: String,
 }
@@ -110,13 +112,6 @@ impl<'de> Deserialize<'de> for HumanDuration {
     }
 }
 
-impl ParseDurationError {
-    /// How to write a duration.
-    pub fn hint(&self) -> &str {
-        &self.hint
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -151,7 +146,7 @@ mod tests {
             ("١s", "with units"),
         ] {
             let error = text.parse::<HumanDuration>().unwrap_err();
-            assert!(error.hint().contains(hint), "{text:?}: {error}");
+            assert!(error.hint.contains(hint), "{text:?}: {error}");
         }
     }
 

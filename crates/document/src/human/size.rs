@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use multibeam_text::Hinted;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A number of bytes, written with one binary unit: `512B`, `64KiB`, `64MiB`, `2GiB`.
@@ -19,8 +20,9 @@ const MAX_DIGITS: usize = 9;
 const UNITS: [(&str, u64); 4] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
 /// Why a text is not a size.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("not a size (hint: {hint})")]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Hinted)]
+#[message("not a size")]
+#[hint("{hint}")]
 pub struct ParseSizeError {
     hint: String,
 }
@@ -84,13 +86,6 @@ impl<'de> Deserialize<'de> for ByteSize {
     }
 }
 
-impl ParseSizeError {
-    /// How to write a size.
-    pub fn hint(&self) -> &str {
-        &self.hint
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -119,7 +114,7 @@ mod tests {
             ("9999999999B", "9 digits"),
         ] {
             let error = text.parse::<ByteSize>().unwrap_err();
-            assert!(error.hint().contains(hint), "{text:?}: {error}");
+            assert!(error.hint.contains(hint), "{text:?}: {error}");
         }
     }
 }

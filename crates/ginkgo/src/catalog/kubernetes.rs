@@ -5,7 +5,7 @@ use multibeam_model::idle_waits::OVERLAPPING_SPEC;
 use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::run::{DisruptiveSpecs, SuiteSpec};
 use multibeam_model::spec_text::is_disruptive;
-use multibeam_text::count;
+use multibeam_text::{HintedText, count};
 
 use super::{Catalog, Placement, SpecIndex};
 use crate::argv::given::take_switch;
@@ -30,7 +30,7 @@ impl Catalog {
         &self,
         rule: DisruptiveSpecs,
         suite: &SuiteSpec,
-    ) -> Result<(), String> {
+    ) -> Result<(), HintedText> {
         let Some(objection) = rule.objection(suite).filter(|_| self.is_kubernetes()) else {
             return Ok(());
         };
@@ -43,10 +43,10 @@ impl Catalog {
         });
         match disruptive.count() {
             0 => Ok(()),
-            specs => Err(format!(
-                "it selects {} outside of conformance, which can damage a cluster, and {objection}",
+            specs => Err(objection.after(format!(
+                "it selects {} outside of conformance, which can damage a cluster, and ",
                 count(specs, "[Disruptive] spec")
-            )),
+            ))),
         }
     }
 

@@ -2,6 +2,7 @@
 //! that report, announces each spec, and expects the answer to `/counter` as a bare number.
 
 use bytes::Bytes;
+use multibeam_text::Hinted;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
@@ -77,11 +78,17 @@ impl MessageError {
 }
 
 /// A suite does not speak a known protocol. The error message is meant to be printed after the suite's name.
-#[derive(Debug, Error)]
-#[error(
-    "it is built with {}, and its parallel protocol is unknown: {detail} (hint: this Multibeam supports Ginkgo {}.{} to {}.{}; use a newer Multibeam, or build the suite with one of these)",
-    .ginkgo.map_or_else(|| "a Ginkgo that does not tell its version".to_owned(), |version| format!("Ginkgo {version}")),
-    ReportDialect::OLDEST.major, ReportDialect::OLDEST.minor, Version::NEWEST.major, Version::NEWEST.minor
+#[derive(Debug, Error, Hinted)]
+#[message(
+    "it is built with {}, and its parallel protocol is unknown: {detail}",
+    ginkgo.map_or_else(|| "a Ginkgo that does not tell its version".to_owned(), |version| format!("Ginkgo {version}"))
+)]
+#[hint(
+    "this Multibeam supports Ginkgo {}.{} to {}.{}; use a newer Multibeam, or build the suite with one of these",
+    ReportDialect::OLDEST.major,
+    ReportDialect::OLDEST.minor,
+    Version::NEWEST.major,
+    Version::NEWEST.minor
 )]
 pub struct UnknownProtocol {
     /// The version that the suite reports itself.

@@ -41,10 +41,15 @@ impl FailedProcess {
 
     /// The report, in Ginkgo's JSON.
     pub fn report(&self) -> Vec<u8> {
+        self.report_as_node(Self::NAME)
+    }
+
+    /// The report as that of a suite node with this name, which counts once in however many processes it has failed.
+    pub fn report_as_node(&self, name: &str) -> Vec<u8> {
         let location = json!({"CustomMessage": "outside of specs and suite nodes"});
         let report = json!({
             "LeafNodeType": Self::NODE_TYPE,
-            "LeafNodeText": Self::NAME,
+            "LeafNodeText": name,
             "LeafNodeLocation": location,
             "State": "failed",
             "StartTime": self.ended,

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use multibeam_files::AtomicFile;
+use multibeam_text::with_hint;
 use oci_spec::distribution::Reference;
 use serde_json::{Value, json};
 
@@ -56,8 +57,9 @@ impl LayoutWriter {
             if is_new {
                 writer.remove()?;
             }
-            let hint = format!(
-                "images cannot be added to it: {error} (hint: choose another name, or delete it)"
+            let hint = with_hint(
+                format!("images cannot be added to it: {error}"),
+                "choose another name, or delete it",
             );
             return Err(ImageError::malformed(archive.display(), hint));
         }

@@ -122,5 +122,5 @@ fn digests_by_name(layout: &ImageLayout) -> BTreeMap<String, Digest> {
 }
 
 fn missing_image_error(image: &Reference) -> ImageError {
-    ImageError::Missing { image: image.whole(), others: String::new() }
+    ImageError::Missing { image: image.whole(), others: None }
 }

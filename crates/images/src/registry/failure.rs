@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_text::{causes, root_cause};
+use multibeam_text::{causes, root_cause, with_hint};
 use rustls::{AlertDescription, CertificateError, InvalidMessage};
 use serde::Deserialize;
 
@@ -88,10 +88,7 @@ impl RegistryFailure {
                 let hint = format!(
                     "set {PLAIN_HTTP_VAR}={registry} to allow plain HTTP for this registry"
                 );
-                return Self::new(
-                    FailureKind::NoTls,
-                    format!("it answers without TLS (hint: {hint})"),
-                );
+                return Self::new(FailureKind::NoTls, with_hint("it answers without TLS", hint));
             }
             Some(rustls::Error::InvalidCertificate(reason)) => match reason {
                 reason if is_untrusted(reason) => {
@@ -127,7 +124,7 @@ impl RegistryFailure {
                 };
             }
         };
-        Self::new(FailureKind::Untrusted, format!("{problem} (hint: {hint})"))
+        Self::new(FailureKind::Untrusted, with_hint(problem, hint))
     }
 
     /// Classifies an error response. `has_auth` is whether the server uses authentication.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, stream};
+use multibeam_text::with_hint;
 use oci_spec::distribution::Reference;
 use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderValue};
 use reqwest::{Body, Method, RequestBuilder, StatusCode};
@@ -88,7 +89,9 @@ impl Registry {
             // Docker's own registry rejects foreign layers with status 500.
             if matches!(failure.kind, FailureKind::Other | FailureKind::ServerError) && manifest.has_foreign_layers() {
                 failure.kind = FailureKind::Other;
-                failure.message += " (hint: it may not allow foreign layers, which images for Windows have; allow their URLs there, or leave those images out with `--platform linux/amd64`)";
+                let hint = "it may not allow foreign layers, which images for Windows have; allow their URLs there, or \
+                            leave those images out with `--platform linux/amd64`";
+                failure.message = with_hint(&failure.message, hint);
             }
             self.push_error(image, failure)
         })

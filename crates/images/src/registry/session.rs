@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use multibeam_text::with_hint;
 use reqwest::header::{HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
 use serde::Deserialize;
@@ -202,8 +203,9 @@ impl Session {
         let host = host_of(realm);
         let is_downgrade = base.scheme() == "https" && realm.scheme() != "https";
         if login.is_some() && is_downgrade && !self.access.allows_plain_http(&host) {
-            let why = format!(
-                "the password would be sent without TLS (hint: set {PLAIN_HTTP_VAR}={host})"
+            let why = with_hint(
+                "the password would be sent without TLS",
+                format!("set {PLAIN_HTTP_VAR}={host}"),
             );
             return Err(RegistryFailure::new(FailureKind::Other, why));
         }

@@ -6,6 +6,7 @@ use std::process::Command;
 use std::sync::Mutex;
 
 use multibeam_fixtures::{ClosedPort, SmallDisk};
+use multibeam_text::with_hint;
 use tempfile::tempdir;
 
 use super::{fetch_suite_files, fetch_suite_files_with};
@@ -154,9 +155,9 @@ async fn a_missing_release_suggests_the_nearest_ones() {
         server.add(tag, &published());
     }
     let error = fetch_suite(&registry(&server), cache.path()).await.unwrap_err();
-    let expected = format!(
-        "there is no image {}/conformance:v1.36.2 (hint: the nearest releases are v1.36.1, v1.36.0, v1.35.7)",
-        server.registry()
+    let expected = with_hint(
+        format!("there is no image {}/conformance:v1.36.2", server.registry()),
+        "the nearest releases are v1.36.1, v1.36.0, v1.35.7",
     );
     assert_eq!(error.to_string(), expected);
     assert!(error.is_input_error());

@@ -13,7 +13,7 @@ use http::HeaderValue;
 use jiff::{SignedDuration, Timestamp};
 use kube::config::{AuthInfo, Cluster};
 use multibeam_model::secrets::{Redactor, is_secret};
-use multibeam_text::ShownUrl;
+use multibeam_text::{ShownUrl, with_hint};
 use secrecy::ExposeSecret;
 use tokio::sync::watch;
 
@@ -166,9 +166,10 @@ impl CredentialSource<'_> {
         let key = self.data_or_file("client-key", key, auth.client_key.as_deref())?;
         match (certificate, key) {
             (Some(certificate), Some(key)) => Ok(Some(ClientIdentity { certificate, key })),
-            (Some(_), None) => Err(self.unusable_error(
-                "there is a `client-certificate` but no `client-key` (hint: kubectl needs both)",
-            )),
+            (Some(_), None) => Err(self.unusable_error(with_hint(
+                "there is a `client-certificate` but no `client-key`",
+                "kubectl needs both",
+            ))),
             // kubectl ignores a key without a certificate.
             (None, _) => Ok(None),
         }
@@ -179,10 +180,10 @@ impl CredentialSource<'_> {
         let cluster = self.selected.cluster();
         let authorities = self.ca_certificates(&cluster)?;
         match (authorities, cluster.insecure_skip_tls_verify.unwrap_or(false)) {
-            (Some(_), true) => Err(self.unusable_error(
-                "`insecure-skip-tls-verify` cannot be combined with `certificate-authority` (hint: remove \
-                 one of them; kubectl and the suite refuse this as well)"
-            )),
+            (Some(_), true) => Err(self.unusable_error(with_hint(
+                "`insecure-skip-tls-verify` cannot be combined with `certificate-authority`",
+                "remove one of them; kubectl and the suite refuse this as well",
+            ))),
             (Some(pem), false) => Ok(ServerTrust::Authorities(pem)),
             (None, true) => Ok(ServerTrust::Insecure),
             (None, false) => Ok(ServerTrust::System),
@@ -207,8 +208,9 @@ impl CredentialSource<'_> {
     ) -> Result<Option<Vec<u8>>, ClusterError> {
         if let Some(data) = data.filter(|data| !data.trim_ascii().is_empty()) {
             return decode_base64_field(data).map(Some).ok_or_else(|| {
-                self.unusable_error(format!(
-                    "`{name}-data` is not base64 (hint: `base64 -w0 FILE`)"
+                self.unusable_error(with_hint(
+                    format!("`{name}-data` is not base64"),
+                    "`base64 -w0 FILE`",
                 ))
             });
         }

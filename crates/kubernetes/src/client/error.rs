@@ -5,18 +5,23 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use jiff::Timestamp;
+use multibeam_text::Hinted;
 
 /// A failed operation on the cluster under test.
 ///
 /// Every variant has the cluster's name from the run file (the run's configuration). No variant wraps a `kube` error,
 /// because `kube` errors can quote secrets from an exec plugin's output or from the kubeconfig.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum ClusterError {
     /// No kubeconfig was specified, and none exists at the default paths.
-    #[error(
-        "cluster `{cluster}`: no kubeconfig found, searched {}, expected a kubeconfig (hint: name one with `kubeconfig` or --kubeconfig, or set KUBECONFIG; in a pod, --context in-cluster takes its account)",
-        format_paths(.looked_at)
+    #[message(
+        "cluster `{cluster}`: no kubeconfig found, searched {}, expected a kubeconfig",
+        format_paths(looked_at)
+    )]
+    #[hint(
+        "name one with `kubeconfig` or --kubeconfig, or set KUBECONFIG; in a pod, --context in-cluster takes its \
+         account"
     )]
     NoKubeconfig {
         /// Name of the cluster.
@@ -25,13 +30,18 @@ pub enum ClusterError {
         looked_at: Vec<PathBuf>,
     },
     /// The content of a kubeconfig was given in place of its path. It is not shown, because it has credentials.
-    #[error("cluster `{cluster}`: expected the path of a kubeconfig, not its content")]
+    #[message("cluster `{cluster}`: expected the path of a kubeconfig, not its content")]
     ContentAsPath {
         /// Name of the cluster.
         cluster: String,
     },
     /// A kubeconfig cannot be read.
-    #[error("cluster `{cluster}`: cannot read the kubeconfig {}{}", .path.display(), unreadable_hint(.source))]
+    #[message(
+        "cluster `{cluster}`: cannot read the kubeconfig {}{}",
+        path.display(),
+        format_exceeded_limit(source)
+    )]
+    #[hint("{}", unreadable_hint(source))]
     UnreadableKubeconfig {
         /// Name of the cluster.
         cluster: String,
@@ -43,7 +53,12 @@ pub enum ClusterError {
     },
     /// A kubeconfig cannot be parsed. Only the position of the error is kept, because the parser's message may quote
     /// secrets from the file.
-    #[error("cluster `{cluster}`: {} is not a valid kubeconfig{} (hint: `kubectl config view` must be able to read it)", .path.display(), format_position(*.line, *.column))]
+    #[message(
+        "cluster `{cluster}`: {} is not a valid kubeconfig{}",
+        path.display(),
+        format_position(*line, *column)
+    )]
+    #[hint("`kubectl config view` must be able to read it")]
     InvalidKubeconfig {
         /// Name of the cluster.
         cluster: String,
@@ -55,7 +70,11 @@ pub enum ClusterError {
         column: Option<u64>,
     },
     /// The named context is not in the kubeconfig.
-    #[error("cluster `{cluster}`: {} has no context `{context}`, expected one of {}", format_paths(.files), format_contexts(.known))]
+    #[message(
+        "cluster `{cluster}`: {} has no context `{context}`, expected one of {}",
+        format_paths(files),
+        format_contexts(known)
+    )]
     UnknownContext {
         /// Name of the cluster.
         cluster: String,
@@ -67,7 +86,11 @@ pub enum ClusterError {
         known: Vec<String>,
     },
     /// No context was named and the kubeconfig has no current one.
-    #[error("cluster `{cluster}`: {} has no current context, expected `context` to be one of {}", format_paths(.files), format_contexts(.known))]
+    #[message(
+        "cluster `{cluster}`: {} has no current context, expected `context` to be one of {}",
+        format_paths(files),
+        format_contexts(known)
+    )]
     NoCurrentContext {
         /// Name of the cluster.
         cluster: String,
@@ -77,7 +100,9 @@ pub enum ClusterError {
         known: Vec<String>,
     },
     /// The context names an entry that is missing or incomplete.
-    #[error("cluster `{cluster}`: context `{context}` of the kubeconfig is incomplete: {missing}")]
+    #[message(
+        "cluster `{cluster}`: context `{context}` of the kubeconfig is incomplete: {missing}"
+    )]
     IncompleteContext {
         /// Name of the cluster.
         cluster: String,
@@ -87,7 +112,7 @@ pub enum ClusterError {
         missing: String,
     },
     /// A certificate, key, or token named by the kubeconfig cannot be used.
-    #[error("cluster `{cluster}`: the credentials of the kubeconfig cannot be used: {detail}")]
+    #[message("cluster `{cluster}`: the credentials of the kubeconfig cannot be used: {detail}")]
     Credentials {
         /// Name of the cluster.
         cluster: String,
@@ -95,7 +120,11 @@ pub enum ClusterError {
         detail: String,
     },
     /// The exec plugin that provides the credentials failed.
-    #[error("cluster `{cluster}`: the exec plugin `{command}` of the kubeconfig {reason}{} (hint: run it by hand, or log in again)", format_stderr(.stderr))]
+    #[message(
+        "cluster `{cluster}`: the exec plugin `{command}` of the kubeconfig {reason}{}",
+        format_stderr(stderr)
+    )]
+    #[hint("run it by hand, or log in again")]
     ExecPlugin {
         /// Name of the cluster.
         cluster: String,
@@ -107,9 +136,10 @@ pub enum ClusterError {
         stderr: String,
     },
     /// The client certificate has expired, and the API server refused it.
-    #[error(
-        "cluster `{cluster}`: the client certificate of the kubeconfig expired at {expired_at} (hint: renew it, e.g. with `kubeadm certs renew` or by fetching the kubeconfig again)"
+    #[message(
+        "cluster `{cluster}`: the client certificate of the kubeconfig expired at {expired_at}"
     )]
+    #[hint("renew it, e.g. with `kubeadm certs renew` or by fetching the kubeconfig again")]
     ExpiredCertificate {
         /// Name of the cluster.
         cluster: String,
@@ -117,8 +147,11 @@ pub enum ClusterError {
         expired_at: Timestamp,
     },
     /// The API server does not accept the credentials (401).
-    #[error(
-        "cluster `{cluster}`: the API server {server} does not accept the credentials, Unauthorized (hint: the token or certificate is invalid or belongs to another cluster; check with `kubectl auth whoami`)"
+    #[message(
+        "cluster `{cluster}`: the API server {server} does not accept the credentials, Unauthorized"
+    )]
+    #[hint(
+        "the token or certificate is invalid or belongs to another cluster; check with `kubectl auth whoami`"
     )]
     Unauthorized {
         /// Name of the cluster.
@@ -127,9 +160,8 @@ pub enum ClusterError {
         server: String,
     },
     /// The credentials are valid, but do not allow the operation (403).
-    #[error(
-        "cluster `{cluster}`: not allowed to {operation}, 403 Forbidden: {message} (hint: conformance runs need cluster-admin)"
-    )]
+    #[message("cluster `{cluster}`: not allowed to {operation}, 403 Forbidden: {message}")]
+    #[hint("conformance runs need cluster-admin")]
     Forbidden {
         /// Name of the cluster.
         cluster: String,
@@ -139,7 +171,8 @@ pub enum ClusterError {
         message: String,
     },
     /// The API server did not answer.
-    #[error("cluster `{cluster}`: the API server {server} cannot be reached{tries}: {obstacle}")]
+    #[message("cluster `{cluster}`: the API server {server} cannot be reached{tries}: {}", obstacle.message())]
+    #[optional_hint(obstacle.hint())]
     Unreachable {
         /// Name of the cluster.
         cluster: String,
@@ -151,9 +184,10 @@ pub enum ClusterError {
         tries: RequestAttempts,
     },
     /// The server answered, but not like an API server.
-    #[error(
-        "cluster `{cluster}`: {server} does not answer like a Kubernetes API server: {detail} (hint: check `server` in the kubeconfig)"
+    #[message(
+        "cluster `{cluster}`: {server} does not answer like a Kubernetes API server: {detail}"
     )]
+    #[hint("check `server` in the kubeconfig")]
     NotKubernetes {
         /// Name of the cluster.
         cluster: String,
@@ -163,7 +197,7 @@ pub enum ClusterError {
         detail: String,
     },
     /// The API server refused an operation for another reason.
-    #[error(
+    #[message(
         "cluster `{cluster}`: cannot {operation}, the API server answered {status}{tries}: {message}"
     )]
     Api {
@@ -179,7 +213,7 @@ pub enum ClusterError {
         tries: RequestAttempts,
     },
     /// A private copy of the kubeconfig cannot be written.
-    #[error("cluster `{cluster}`: cannot write the private kubeconfig {}", .path.display())]
+    #[message("cluster `{cluster}`: cannot write the private kubeconfig {}", path.display())]
     WriteKubeconfig {
         /// Name of the cluster.
         cluster: String,
@@ -255,51 +289,45 @@ impl ClusterError {
 }
 
 /// Why an API server cannot be reached.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum UnreachableReason {
     /// The host name has no address.
-    #[error(
-        "the host name cannot be resolved (hint: check `server` in the kubeconfig and the DNS of this host)"
-    )]
+    #[message("the host name cannot be resolved")]
+    #[hint("check `server` in the kubeconfig and the DNS of this host")]
     Dns,
     /// The connection was refused.
-    #[error("connection refused (hint: is the API server running, and is the port right?)")]
+    #[message("connection refused")]
+    #[hint("is the API server running, and is the port right?")]
     Refused,
     /// No answer in time.
-    #[error("no answer within {} s", .0.as_secs_f64())]
+    #[message("no answer within {} s", _0.as_secs_f64())]
     Timeout(Duration),
     /// The server's certificate is signed by a CA that the kubeconfig does not name.
-    #[error(
-        "its certificate is signed by an unknown authority (hint: `certificate-authority` in the kubeconfig belongs to another cluster)"
-    )]
+    #[message("its certificate is signed by an unknown authority")]
+    #[hint("`certificate-authority` in the kubeconfig belongs to another cluster")]
     UnknownAuthority,
     /// The server's certificate is for other names.
-    #[error(
-        "its certificate is not valid for this host name (hint: set `tls-server-name` in the kubeconfig, or use a name in the certificate)"
-    )]
+    #[message("its certificate is not valid for this host name")]
+    #[hint("set `tls-server-name` in the kubeconfig, or use a name in the certificate")]
     WrongName,
     /// The server's certificate has expired or is not valid yet.
-    #[error(
-        "its certificate has expired or is not valid yet (hint: renew the API server's certificate, and check the clocks)"
-    )]
+    #[message("its certificate has expired or is not valid yet")]
+    #[hint("renew the API server's certificate, and check the clocks")]
     ServerCertificateExpired,
     /// The server uses an intermediate CA's certificate as its own server certificate.
-    #[error(
-        "its certificate is a CA certificate, signed by another CA (hint: use this certificate itself as \
-         `certificate-authority`)"
-    )]
+    #[message("its certificate is a CA certificate, signed by another CA")]
+    #[hint("use this certificate itself as `certificate-authority`")]
     CertificateOfAuthority,
     /// Another failure of the TLS handshake.
-    #[error("TLS failed: {0}")]
+    #[message("TLS failed: {_0}")]
     Tls(String),
     /// The connection broke.
-    #[error("the connection broke: {0}")]
+    #[message("the connection broke: {_0}")]
     Broken(String),
     /// A proxy that cannot be used.
-    #[error(
-        "the proxy cannot be used: {0} (hint: check `proxy-url` in the kubeconfig, HTTPS_PROXY, and NO_PROXY)"
-    )]
+    #[message("the proxy cannot be used: {_0}")]
+    #[hint("check `proxy-url` in the kubeconfig, HTTPS_PROXY, and NO_PROXY")]
     Proxy(String),
 }
 
@@ -317,16 +345,20 @@ fn format_paths(paths: &[PathBuf]) -> String {
     shown.join(", ")
 }
 
-/// The end of the message for an unreadable kubeconfig. If a size or time limit was exceeded, the text repeats
-/// `source`, because many callers do not print an error's source.
-fn unreadable_hint(source: &io::Error) -> String {
-    match source.kind() {
-        io::ErrorKind::FileTooLarge | io::ErrorKind::TimedOut => {
-            format!(
-                ", {source} (hint: `kubectl config view --minify --flatten` prints a small one)"
-            )
-        }
-        _ => " (hint: check the path and its permissions)".to_owned(),
+fn is_limit_exceeded(source: &io::Error) -> bool {
+    matches!(source.kind(), io::ErrorKind::FileTooLarge | io::ErrorKind::TimedOut)
+}
+
+/// The message repeats an exceeded limit of size or time, because many callers do not print an error's source.
+fn format_exceeded_limit(source: &io::Error) -> String {
+    if is_limit_exceeded(source) { format!(", {source}") } else { String::new() }
+}
+
+fn unreadable_hint(source: &io::Error) -> &'static str {
+    if is_limit_exceeded(source) {
+        "`kubectl config view --minify --flatten` prints a small one"
+    } else {
+        "check the path and its permissions"
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use multibeam_text::Hinted;
 use multibeam_trust::TrustListVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -30,32 +31,36 @@ pub(crate) struct ClientIdentity {
 }
 
 /// Why the TLS settings of a kubeconfig cannot be used. No message has the data of a certificate or key.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub(crate) enum TlsError {
-    #[error(
-        "the CA data contains no certificate, expected PEM (hint: compare `certificate-authority` or \
-         `certificate-authority-data` with the cluster's ca.crt)"
+    #[message("the CA data contains no certificate, expected PEM")]
+    #[hint(
+        "compare `certificate-authority` or `certificate-authority-data` with the cluster's ca.crt"
     )]
     NoAuthority,
-    #[error(
-        "the kubeconfig names no `certificate-authority`, and this host has no list of trusted CAs (hint: add one to the kubeconfig, or set SSL_CERT_FILE)"
+    #[message(
+        "the kubeconfig names no `certificate-authority`, and this host has no list of trusted CAs"
     )]
+    #[hint("add one to the kubeconfig, or set SSL_CERT_FILE")]
     NoSystemAuthorities,
-    #[error("the client certificate data contains no certificate, expected PEM")]
+    #[message("the client certificate data contains no certificate, expected PEM")]
     NoCertificate,
-    #[error("the client key data contains no private key, expected PEM")]
+    #[message("the client key data contains no private key, expected PEM")]
     NoKey,
-    #[error("{} (hint: it is encrypted; decrypt it with `openssl pkey`)", Self::NoKey)]
+    #[message("{}", Self::NoKey)]
+    #[hint("it is encrypted; decrypt it with `openssl pkey`")]
     EncryptedKey,
-    #[error(
-        "the client key has an unsupported type, expected RSA with 2048 bits or more, ECDSA with P-256, P-384, or P-521, or Ed25519"
+    #[message(
+        "the client key has an unsupported type, expected RSA with 2048 bits or more, ECDSA with P-256, P-384, or \
+         P-521, or Ed25519"
     )]
     KeyType(#[source] Error),
-    #[error("the client certificate and the client key do not match")]
+    #[message("the client certificate and the client key do not match")]
     KeyMismatch,
-    #[error("`tls-server-name: {0}` is not a valid host name")]
+    #[message("`tls-server-name: {_0}` is not a valid host name")]
     ServerName(String),
     #[error(transparent)]
+    #[message("{_0}")]
     Setup(tower::BoxError),
 }
 

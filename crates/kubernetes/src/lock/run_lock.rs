@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::api::{DeleteParams, PostParams, Preconditions};
 use kube::{Api, ResourceExt};
+use multibeam_text::Hinted;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
@@ -22,13 +23,13 @@ use crate::client::{Cluster, ClusterError, RetryBudget};
 const MAX_CONFLICTS: u32 = 10;
 
 /// Why a run does not hold its cluster.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 #[non_exhaustive]
 pub enum LockError {
     /// Another run holds the cluster.
-    #[error(
-        "cluster `{cluster}`: in use by {holder} until {until} or longer (hint: wait for that run or cancel \
-         it; `multibeam clean --force` deletes leftovers regardless of the lock)"
+    #[message("cluster `{cluster}`: in use by {holder} until {until} or longer")]
+    #[hint(
+        "wait for that run or cancel it; `multibeam clean --force` deletes leftovers regardless of the lock"
     )]
     Held {
         /// Name of the cluster.
@@ -39,7 +40,7 @@ pub enum LockError {
         until: Timestamp,
     },
     /// Another run has taken the cluster from this one.
-    #[error(
+    #[message(
         "cluster `{cluster}`: taken over by {holder}, because this run did not renew its lock in time"
     )]
     Lost {
@@ -50,6 +51,7 @@ pub enum LockError {
     },
     /// The Lease cannot be read or written.
     #[error(transparent)]
+    #[message("{_0}")]
     Cluster(#[from] ClusterError),
 }
 

@@ -19,6 +19,7 @@ use journal_pod::JournalPods;
 pub use logs::JOURNAL_FILE;
 use multibeam_model::secrets::INHERITED_SECRETS;
 use multibeam_model::secrets::Redactor;
+use multibeam_text::with_hint;
 use serde_json::json;
 pub use writer::Gap;
 use writer::SnapshotWriter;
@@ -68,7 +69,7 @@ pub async fn take(
         let without_journal =
             logs::save_nodes(cluster, &writer, nodes, since, pods.as_ref()).await?;
         if !without_journal.is_empty() {
-            let reason = "the kubelet does not expose them (hint: --journal-pod reads them)";
+            let reason = with_hint("the kubelet does not expose them", "--journal-pod reads them");
             writer.record_missing(
                 format!("the journals of {}", abbreviated_list(&without_journal)),
                 reason,

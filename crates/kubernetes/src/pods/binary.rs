@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use multibeam_text::Hinted;
 use sha2::{Digest, Sha256};
 use tokio::sync::OnceCell;
 
@@ -41,10 +42,10 @@ pub(super) struct CompressedFile {
 }
 
 /// A file cannot be copied into pods.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum WorkerBinaryError {
     /// The file cannot be read.
-    #[error("cannot read the binary {path}")]
+    #[message("cannot read the binary {}", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
@@ -53,10 +54,11 @@ pub enum WorkerBinaryError {
         source: io::Error,
     },
     /// The binary is for another OS or architecture.
-    #[error(
-        "{path} is not a Linux binary for amd64 or arm64, which worker pods need (hint: name one with \
-         pods.program in the run file)"
+    #[message(
+        "{} is not a Linux binary for amd64 or arm64, which worker pods need",
+        path.display()
     )]
+    #[hint("name one with pods.program in the run file")]
     Foreign {
         /// The file.
         path: PathBuf,

@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Secret, ServiceAccount};
 use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use kube::api::{ListParams, PostParams};
 use kube::{Api, Client, ResourceExt as _};
+use multibeam_text::Hinted;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -38,15 +39,17 @@ const DELETION_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Why worker pods cannot be started.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum PodError {
     /// The API server is unreachable, or rejects a request.
     #[error(transparent)]
+    #[message("{_0}")]
     Cluster(#[from] ClusterError),
     /// The namespace that the user named is not ready for workers.
-    #[error(
-        "cluster `{cluster}`: the namespace {namespace} has no service account {WORKER_SERVICE_ACCOUNT} (hint: `multibeam init --example pods` prints what an administrator has to apply first)"
+    #[message(
+        "cluster `{cluster}`: the namespace {namespace} has no service account {WORKER_SERVICE_ACCOUNT}"
     )]
+    #[hint("`multibeam init --example pods` prints what an administrator has to apply first")]
     NotPrepared {
         /// Name of the cluster.
         cluster: String,
@@ -54,7 +57,7 @@ pub enum PodError {
         namespace: String,
     },
     /// A pod does not start.
-    #[error("cluster `{cluster}`: the worker pod {pod} does not start: {why}")]
+    #[message("cluster `{cluster}`: the worker pod {pod} does not start: {why}")]
     NotStarted {
         /// Name of the cluster.
         cluster: String,
@@ -65,11 +68,13 @@ pub enum PodError {
     },
     /// The worker binary cannot be read.
     #[error(transparent)]
+    #[message("{_0}")]
     Program(#[from] WorkerBinaryError),
     /// The worker binary does not run in the pod.
-    #[error(
-        "cluster `{cluster}`: cannot start multibeam in the image {image}: {why} (hint: the image needs sh, \
-         gzip, and sha256sum, as the official conformance image has them; a static binary runs in any image)"
+    #[message("cluster `{cluster}`: cannot start multibeam in the image {image}: {why}")]
+    #[hint(
+        "the image needs sh, gzip, and sha256sum, as the official conformance image has them; a static binary runs in \
+         any image"
     )]
     NotInstalled {
         /// Name of the cluster.

@@ -3,6 +3,7 @@
 
 use multibeam_model::binary;
 use multibeam_model::command::DecodeError;
+use multibeam_text::Hinted;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
 use serde::{Deserialize, Serialize};
@@ -41,31 +42,33 @@ pub enum MemberChange {
 }
 
 /// Why a change of members was refused.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Hinted)]
 pub enum MemberRefusal {
     /// Another change is in progress.
-    #[error("another change of members is in progress (hint: try again in a few seconds)")]
+    #[message("another change of members is in progress")]
+    #[hint("try again in a few seconds")]
     UnderWay,
     /// A member with this id already exists.
-    #[error(
-        "member {0} already exists (hint: to correct its address, remove it, and add it again)"
-    )]
+    #[message("member {_0} already exists")]
+    #[hint("to correct its address, remove it, and add it again")]
     Exists(NodeId),
     /// This id belonged to a member that was removed.
-    #[error(
-        "{0} is the number of a removed member, and the others would ignore a new one with it (hint: choose a number that no member has ever had)"
+    #[message(
+        "{_0} is the number of a removed member, and the others would ignore a new one with it"
     )]
+    #[hint("choose a number that no member has ever had")]
     Used(NodeId),
     /// There is no member with this id.
-    #[error("there is no member {0}")]
+    #[message("there is no member {_0}")]
     Unknown(NodeId),
     /// No voter would be left.
-    #[error("member {0} is the last voting member")]
+    #[message("member {_0} is the last voting member")]
     Last(NodeId),
     /// After the removal, the live voters would not be a majority.
-    #[error(
-        "without member {id} only {alive} of {voters} members would be alive, fewer than a majority (hint: bring the others back first, or force it)"
+    #[message(
+        "without member {id} only {alive} of {voters} members would be alive, fewer than a majority"
     )]
+    #[hint("bring the others back first, or force it")]
     Quorum {
         /// The member to be removed.
         id: NodeId,
@@ -75,9 +78,8 @@ pub enum MemberRefusal {
         voters: usize,
     },
     /// The member to remove is the leader. It is now transferring leadership, so that a retry can succeed.
-    #[error(
-        "member {0} is the leader; another one takes over now (hint: try again in a few seconds)"
-    )]
+    #[message("member {_0} is the leader; another one takes over now")]
+    #[hint("try again in a few seconds")]
     Leads(NodeId),
 }
 

@@ -1,3 +1,4 @@
+use multibeam_model::cleanup::CleanupLines;
 use multibeam_model::{ProcessId, ProcessNumber};
 
 use super::*;
@@ -5,18 +6,19 @@ use crate::fixture::ScriptedRun;
 
 #[test]
 fn a_failed_clean_up_gives_a_persistent_note() {
-    let note_for = |lines: &[&str]| {
-        let lines: Vec<String> = lines.iter().map(|line| (*line).to_owned()).collect();
-        let note = cleanup_note("a", &lines);
+    let note_for = |removed: &[&str], failed: &[&str]| {
+        let owned = |lines: &[&str]| lines.iter().map(|line| (*line).to_owned()).collect();
+        let objects = CleanupLines::new(owned(removed), owned(failed));
+        let note = cleanup_note("a", &objects.lines, objects.not_removed);
         (note.lasting, note.text, note.more)
     };
-    let (removed, stuck) = ("removed namespace x: old", "could not remove namespace y: stuck");
-    let (lasting, text, _) = note_for(&[removed, removed]);
+    let (removed, stuck) = ("namespace x is gone", "namespace y is stuck");
+    let (lasting, text, _) = note_for(&[removed, removed], &[]);
     assert_eq!((lasting, &*text), (false, "removed 2 objects that lost specs left behind"));
-    let (lasting, text, details) = note_for(&[removed, stuck]);
+    let (lasting, text, details) = note_for(&[removed], &[stuck]);
     assert!(lasting && text.ends_with("(1 removed, 1 not)"), "{text}");
     assert_eq!(details, [stuck, removed]);
-    let (lasting, text, _) = note_for(&["could not clean up: no answer"]);
+    let (lasting, text, _) = note_for(&[], &["no answer"]);
     let expected = "could not remove everything that lost specs left behind";
     assert_eq!((lasting, &*text), (true, expected));
 }

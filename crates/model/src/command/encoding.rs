@@ -1,5 +1,6 @@
 //! Commands and replies as bytes, for the ledger's log and the wire.
 
+use multibeam_text::Hinted;
 use serde::{Deserialize, Serialize};
 
 use super::{Command, Reply};
@@ -16,20 +17,19 @@ const OTHER_FORMATS: std::ops::RangeInclusive<u8> = 4..=6;
 const FIRST_FORMAT: u8 = 1;
 
 /// A command cannot be read.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum DecodeError {
     /// The bytes have a format that this build does not know. A node that gets such a command stops, because
     /// its state would differ from that of the others if it skipped the command.
-    #[error(
-        "command format {found} is unknown, expected at most {IDENTITY_FORMAT} (hint: upgrade this node)"
-    )]
+    #[message("command format {found} is unknown, expected at most {IDENTITY_FORMAT}")]
+    #[hint("upgrade this node")]
     Format {
         /// The format found.
         found: u8,
     },
     /// The command needs a later format than its first byte states, so it could reach Raft nodes that are too old to
     /// decode it.
-    #[error("a command of format {needed} is marked as one of format {stated}")]
+    #[message("a command of format {needed} is marked as one of format {stated}")]
     Misstated {
         /// The format that the bytes state.
         stated: u8,
@@ -37,10 +37,10 @@ pub enum DecodeError {
         needed: u8,
     },
     /// The bytes are damaged.
-    #[error("damaged command")]
+    #[message("damaged command")]
     Damaged(#[source] binary::Error),
     /// There are no bytes.
-    #[error("empty command")]
+    #[message("empty command")]
     Empty,
 }
 

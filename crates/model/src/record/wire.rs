@@ -1,5 +1,6 @@
 //! The wire encoding of run records, compatible with readers of earlier versions.
 
+use multibeam_text::Hinted;
 use serde::{Deserialize, Serialize};
 
 use super::{LedgerRunEntry, RunRecord};
@@ -12,21 +13,20 @@ pub const RECORD_FORMAT: u8 = 2;
 const FIRST_FORMAT: u8 = 2;
 
 /// A record cannot be read.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum RecordError {
     /// The other side wrote a format that this build does not know.
-    #[error(
-        "record format {found} is unknown, expected {FIRST_FORMAT} to {RECORD_FORMAT} (hint: upgrade Multibeam)"
-    )]
+    #[message("record format {found} is unknown, expected {FIRST_FORMAT} to {RECORD_FORMAT}")]
+    #[hint("upgrade Multibeam")]
     Format {
         /// The format found.
         found: u8,
     },
     /// The bytes are damaged.
-    #[error("damaged record")]
+    #[message("damaged record")]
     Damaged(#[source] binary::Error),
     /// There are no bytes.
-    #[error("empty record")]
+    #[message("empty record")]
     Empty,
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use multibeam_text::join_with_and;
+use multibeam_text::{join_with_and, with_hint};
 
 use super::{InheritedSecrets, RedactionContext, Redactor};
 
@@ -60,9 +60,8 @@ pub fn describe_redacted_variables(names: &BTreeSet<String>) -> Option<String> {
         return None;
     }
     let names: Vec<&String> = names.iter().collect();
-    Some(format!(
-        "the suite has printed secrets from {}, which are redacted (hint: unset or rename a variable that has no \
-         secret)",
-        join_with_and(&names)
+    Some(with_hint(
+        format!("the suite has printed secrets from {}, which are redacted", join_with_and(&names)),
+        "unset or rename a variable that has no secret",
     ))
 }

@@ -1,6 +1,8 @@
 //! Reads OpenTelemetry's environment variables for traces. They are often set for a whole host, so they never make a
 //! command fail: problems are only warnings.
 
+use multibeam_text::with_hint;
+
 /// Where traces go, according to the environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Collector {
@@ -41,10 +43,10 @@ impl Collector {
             );
         }
         match otlp_setting("PROTOCOL") {
-            Some((name, protocol)) if protocol != "grpc" => Self::disabled(&format!(
-                "{name} is `{protocol}`, but traces are exported over gRPC only (hint: set \
-                 OTEL_EXPORTER_OTLP_TRACES_PROTOCOL=grpc and OTEL_EXPORTER_OTLP_TRACES_ENDPOINT to the \
-                 collector's gRPC port, usually 4317)"
+            Some((name, protocol)) if protocol != "grpc" => Self::disabled(&with_hint(
+                format!("{name} is `{protocol}`, but traces are exported over gRPC only"),
+                "set OTEL_EXPORTER_OTLP_TRACES_PROTOCOL=grpc and OTEL_EXPORTER_OTLP_TRACES_ENDPOINT to the collector's \
+                 gRPC port, usually 4317",
             )),
             _ => Self { endpoint: Some(endpoint), warning: None },
         }

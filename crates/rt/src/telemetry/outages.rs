@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use multibeam_text::with_hint;
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::{OTelSdkError, OTelSdkResult};
 use opentelemetry_sdk::trace::{SpanData, SpanExporter};
@@ -16,10 +17,12 @@ impl OutageLog {
     /// Logs the start of an outage. It is an error, because most commands do not log warnings.
     pub(super) fn record_failure(&self, error: &OTelSdkError) {
         if !self.0.swap(true, Ordering::Relaxed) {
-            tracing::error!(
-                "cannot export traces: {error} (hint: check OTEL_EXPORTER_OTLP_ENDPOINT, the \
-                 collector's certificate, and network policies; without TLS, the address needs http://)"
+            let message = with_hint(
+                format!("cannot export traces: {error}"),
+                "check OTEL_EXPORTER_OTLP_ENDPOINT, the collector's certificate, and network policies; without TLS, \
+                 the address needs http://",
             );
+            tracing::error!("{message}");
         }
     }
 

@@ -24,7 +24,7 @@ use multibeam_rt::tasks::{Spawner, Task};
 use multibeam_runs::grpc::served::RunClient;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _, combine_results};
 use multibeam_support::notice::Notices;
-use multibeam_text::count;
+use multibeam_text::{count, with_hint};
 use tokio::io::DuplexStream;
 use tokio::sync::RwLock;
 use tokio::task::JoinSet;
@@ -168,8 +168,9 @@ impl WorkerPods {
             } else {
                 format!("pods -n {namespace} -l {RUN_LABEL}={run}")
             };
-            self.shared.notices.warn(format_args!(
-                "{error}; the worker pods in the namespace {namespace} may still be there (hint: `kubectl delete {resources}` removes them)"
+            self.shared.notices.warn(with_hint(
+                format!("{error}; the worker pods in the namespace {namespace} may still be there"),
+                format!("`kubectl delete {resources}` removes them"),
             ));
         }
         // Close the connections last: a worker may need to reconnect to report its interrupted specs.
@@ -296,7 +297,7 @@ async fn start_in_cluster(
 }
 
 fn classify_pod_error(error: PodError) -> Error {
-    Error::from_source(ErrorKind::input_if(matches!(error, PodError::NotPrepared { .. })), error)
+    Error::from_hinted(ErrorKind::input_if(matches!(error, PodError::NotPrepared { .. })), error)
 }
 
 /// The arguments of the `multibeam` binary in a pod.

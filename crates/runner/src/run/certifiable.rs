@@ -11,7 +11,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_runs::certification::{default_verification_request, required_test_lists};
 use multibeam_support::notice::Notices;
-use multibeam_text::sanitize_line;
+use multibeam_text::{sanitize_line, with_hint};
 
 /// The maximum number of missing tests that a warning lists by name.
 const MAX_NAMED_TESTS: usize = 5;
@@ -88,8 +88,9 @@ pub(super) fn certification_gaps(suite: &Catalog, lists: &KnownCatalogs) -> Vec<
         required.iter().filter(|text| is_selected_by_text.get(*text) == Some(&false)).count();
     // Warn only if most required tests are selected. A smaller selection is assumed to be deliberate.
     if unselected > 0 && unselected * 2 < required.len() {
-        gaps.push(format!(
-            "{NOT_CERTIFIABLE}: {unselected} {total_phrase} are not selected (hint: `focus: ['\\[Conformance\\]']` selects all)"
+        gaps.push(with_hint(
+            format!("{NOT_CERTIFIABLE}: {unselected} {total_phrase} are not selected"),
+            "`focus: ['\\[Conformance\\]']` selects all",
         ));
     }
     gaps

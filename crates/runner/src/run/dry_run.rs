@@ -61,8 +61,8 @@ pub(super) async fn write_dry_run_results(
         multibeam: env!("CARGO_PKG_VERSION").to_owned(),
         name: spec.name.clone(),
         mode: spec.mode.clone(),
-        not_certifiable: vec![Remark::incomplete(NO_SPEC_RAN)],
-        notes: vec![Remark::incomplete(NO_SPEC_RAN)],
+        not_certifiable: vec![Remark::new(NO_SPEC_RAN)],
+        notes: vec![Remark::new(NO_SPEC_RAN)],
         ended: Some(now_as_go_time()),
         verdict: Some(Verdict::Passed),
         seed,
@@ -93,8 +93,7 @@ async fn write_target(
     let discovery =
         discover_suite(&guard, &target.suite, None, empty_cache.path(), seed, spec.certified)
             .await
-            .map_err(|error| error.message);
-    let discovery = discovery.map_err(Error::input)?;
+            .map_err(|error| Error::from_text(ErrorKind::Input, error.message))?;
     let summary = summary_of_target(spec, target, &discovery.catalog, started);
     let path = |name| directory.path().join(&target.dir_name).join(name);
     write_creating_dirs(&path(REPORT_JSON), |out| {

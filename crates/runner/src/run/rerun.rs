@@ -21,7 +21,7 @@ use multibeam_runs::triage::classify::{RerunExpectations, describe_failed_specs}
 use multibeam_runs::triage::first_run::focus_on_specs;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
-use multibeam_text::count;
+use multibeam_text::{count, with_hint};
 
 use crate::setup::run_file::origin::RunOrigin;
 use crate::setup::suites::discovery::discover_catalogs;
@@ -382,9 +382,9 @@ fn inherited_problems(target: &TargetRun, notices: &Notices) -> Vec<Problem> {
             "the results of {} do not say which specs have no result",
             target.name
         ));
-        reasons.push(format!(
-            "{} has ended early (hint: run all of its specs, or name one with --spec)",
-            target.name
+        reasons.push(with_hint(
+            format!("{} has ended early", target.name),
+            "run all of its specs, or name one with --spec",
         ));
     }
     reasons

@@ -11,6 +11,7 @@ use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
 use multibeam_text::release::upstream_release;
 use multibeam_text::version::ClusterVersion;
+use multibeam_text::{with_hint, with_hints};
 use multibeam_worker::agent::TargetSetup;
 use tokio::sync::Mutex;
 
@@ -63,15 +64,17 @@ impl TargetSetup for WorkerSetup {
             choose_suite_release(&ClusterVersion::parse(version), &source, &self.notices).await;
         let release = release.ok_or_else(|| {
             let hint = "put a suite into the worker's image or onto its host, and name it in `suite.binary`";
-            format!("cannot tell the release of the cluster: it is {version:?} (hint: {hint})")
+            with_hint(format!("cannot tell the release of the cluster: it is {version:?}"), hint)
         })?;
         let files = fetch_suite(&source, &release, &self.notices).await;
-        set_suite_paths(suite, files.map_err(|error| {
+        let files = files.map_err(|error| {
             let hint = needs_network_hint(&error).then_some(
-                " (hint: on a site, set `images.mirror` in the run file, then deploy and apply; otherwise give the worker HTTPS_PROXY or --registry)",
+                "on a site, set `images.mirror` in the run file, then deploy and apply; otherwise give the worker \
+                 HTTPS_PROXY or --registry",
             );
-            format!("{}{}", Error::from(error), hint.unwrap_or_default())
-        })?);
+            with_hints(Error::from(error), hint)
+        })?;
+        set_suite_paths(suite, files);
         Ok(())
     }
 
@@ -89,7 +92,7 @@ impl TargetSetup for WorkerSetup {
             finding.severity != Severity::Info && !IGNORED_CHECKS.contains(&finding.check)
         });
         let format_finding = |Finding { what: problem, why: reason, todo: hint, .. }| {
-            format!("{problem}: {reason} (hint: {hint})")
+            with_hint(format!("{problem}: {reason}"), hint)
         };
         problems
             .map(format_finding)

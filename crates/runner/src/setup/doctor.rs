@@ -22,7 +22,7 @@ use multibeam_kubernetes::{
 use multibeam_probe::{Observations, dns_domain, newest_agnhost_image};
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::notice::Notices;
-use multibeam_text::count;
+use multibeam_text::{count, with_hint};
 use multibeam_worker::agent::{host, user_node_flags};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -346,8 +346,9 @@ async fn run_cluster_pod_checks(
     let stop = || async { drop(stopped.clone().wait_for(|stop| *stop).await) };
     let warn_of_leftover = |remaining: Option<&str>| {
         let Some(namespace) = remaining else { return };
-        notices.warn(format_args!(
-            "the namespace {namespace} is still being deleted (hint: `multibeam clean` removes what is left)"
+        notices.warn(with_hint(
+            format!("the namespace {namespace} is still being deleted"),
+            "`multibeam clean` removes what is left",
         ));
     };
     let nodes = &diagnosis.facts.usable_nodes;

@@ -15,7 +15,7 @@ use multibeam_run_format::run_json::timestamp_from_go;
 use multibeam_support::clock::now;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::notice::Notices;
-use multibeam_text::format_error_chain;
+use multibeam_text::{format_error_chain, with_hint};
 use serde_json::value::RawValue;
 
 use super::openapi;
@@ -70,12 +70,16 @@ fn add_to_store(
                 continue;
             }
             (Ok(_) | Err(StoreError::Read { .. }), _) if sources.webhook_address.is_some() => {
-                "it has sent no audit event of this run (hint: `multibeam coverage policy --for webhook`)".to_owned()
+                with_hint(
+                    "it has sent no audit event of this run",
+                    "`multibeam coverage policy --for webhook`",
+                )
+                .to_owned()
             }
             (Ok(_), _) => format!("{} has no new request of this run", log.paths[0].display()),
             (Err(error @ StoreError::Read { .. }), _) => {
                 let retry_command = format_command(&["results", run], RunAt::Here(results_dir));
-format!("{} (hint: `{retry_command}` tries again)", format_error_chain(&error))
+                with_hint(format_error_chain(&error), format!("`{retry_command}` tries again"))
             }
             (Err(error), _) => format_error_chain(&error),
         };

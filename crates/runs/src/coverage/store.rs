@@ -2,7 +2,7 @@
 
 use multibeam_coverage::ImportSummary;
 use multibeam_support::notice::Notices;
-use multibeam_text::{count, format_error_chain};
+use multibeam_text::{count, format_error_chain, with_hint};
 
 /// The name of the database in the results directory.
 pub const COVERAGE_DB_FILE: &str = "coverage.db";
@@ -20,9 +20,9 @@ pub fn warn_about_unreadable_input(import: &ImportSummary, notices: &Notices) {
         ));
     }
     for path in &import.skipped {
-        notices.warn(format_args!(
-            "{} is skipped: it does not start with audit events (hint: name the file itself to see why)",
-            path.display()
+        notices.warn(with_hint(
+            format!("{} is skipped: it does not start with audit events", path.display()),
+            "name the file itself to see why",
         ));
     }
     for truncated in &import.cut {

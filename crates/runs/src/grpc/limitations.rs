@@ -2,6 +2,7 @@
 //! the same table.
 
 use multibeam_support::error::Error;
+use multibeam_text::HintedText;
 
 /// A feature that services do not support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,9 +154,9 @@ impl ServiceLimitation {
     }
 
     /// The warning for a setting that has no effect.
-    pub fn into_warning(self) -> String {
+    pub fn into_warning(self) -> HintedText {
         let LimitationRow { name, reason, hint, .. } = self.row(false);
-        format!("{name} has no effect with --endpoint, because {reason} (hint: {hint})")
+        HintedText::new(format!("{name} has no effect with --endpoint, because {reason}"), *hint)
     }
 
     fn row(self, is_refused: bool) -> &'static LimitationRow {

@@ -12,7 +12,7 @@ use multibeam_durations::file::{self, FileError, ParsedHistory, RowDefaults};
 use multibeam_model::measurement::Measurement;
 use multibeam_support::files::{WriteError, write_atomically};
 use multibeam_support::notice::Notices;
-use multibeam_text::format_error_chain;
+use multibeam_text::{Hinted, format_error_chain};
 
 /// The file's name in a results directory.
 const HISTORY_FILE: &str = "history.csv";
@@ -27,10 +27,11 @@ pub struct LocalHistory {
 }
 
 /// Why durations cannot be saved.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub(crate) enum SaveHistoryError {
     /// The file is not a history file, and is left unchanged.
-    #[error("{} is not a history file, so it is not changed (hint: move it away)", path.display())]
+    #[message("{} is not a history file, so it is not changed", path.display())]
+    #[hint("move it away")]
     NotHistory {
         /// The file.
         path: PathBuf,
@@ -40,6 +41,7 @@ pub(crate) enum SaveHistoryError {
     },
     /// The file cannot be written.
     #[error(transparent)]
+    #[message("{_0}")]
     Write(#[from] WriteError),
 }
 

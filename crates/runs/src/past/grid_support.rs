@@ -7,7 +7,7 @@ use multibeam_grid::{Grid, GridQuery, KnownFailureNotes, Results};
 use multibeam_support::clock::now;
 use multibeam_support::error::{Error, ErrorKind};
 use multibeam_support::notice::Notices;
-use multibeam_text::decode;
+use multibeam_text::{decode, with_hint};
 
 const MAX_NOTES_BYTES: u64 = 1 << 20;
 
@@ -32,7 +32,7 @@ fn read_notes(path: &Path) -> Result<(String, KnownFailureNotes), Error> {
     };
     KnownFailureNotes::read(&text, now().0).map(|notes| (text.into_owned(), notes)).map_err(
         |error| {
-            Error::from_source(ErrorKind::Input, error)
+            Error::from_hinted(ErrorKind::Input, error)
                 .with_context(format!("in {}", path.display()))
         },
     )
@@ -46,9 +46,9 @@ pub fn warn_about_unused_notes(
     notices: &Notices,
 ) {
     for line in notes.unmatched_lines(results) {
-        notices.warn(format_args!(
-            "{}: line {line} matches no test (hint: write labels that a target has, then a part of the name as the grid shows it, without quotes or a comment)",
-            path.display()
+        notices.warn(with_hint(
+            format!("{}: line {line} matches no test", path.display()),
+            "write labels that a target has, then a part of the name as the grid shows it, without quotes or a comment",
         ));
     }
 }

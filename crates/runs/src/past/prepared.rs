@@ -28,6 +28,7 @@ use multibeam_support::clock::now;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::files::private_temp_dir;
 use multibeam_support::notice::Notices;
+use multibeam_text::with_hint;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::JoinSet;
@@ -218,9 +219,9 @@ impl FetchedColumns {
         match fetched.receive(client, runs).await {
             Ok(()) => tracing::debug!(runs = fetched.0.len(), "got the prepared test history"),
             Err(status) if status.code() == Code::FailedPrecondition && is_slow_without => {
-                notices.note(format_args!(
-                    "all files of the runs are read, which is slow: {} (hint: use the same version)",
-                    status.message()
+                notices.note(with_hint(
+                    format!("all files of the runs are read, which is slow: {}", status.message()),
+                    "use the same version",
                 ));
             }
             Err(status) => tracing::debug!(%status, "cannot get the prepared test history"),

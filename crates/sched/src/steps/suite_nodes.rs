@@ -3,6 +3,7 @@
 
 use multibeam_model::SessionId;
 use multibeam_model::event::EventKind;
+use multibeam_text::with_hint;
 
 use crate::messages::Output;
 use crate::state::run::Run;
@@ -47,11 +48,14 @@ impl Run {
             self.after_suite_stall_times(&self.sessions[&id]).filter(|(_, at)| *at <= self.now);
         let Some(((since, _), session)) = stalls.zip(self.sessions.get_mut(&id)) else { return };
         session.after_suite_stalled = true;
-        let message = format!(
-            "a process of target {} on cluster {} has not ended {} s after its last spec (hint: its after-suite may hang)",
-            self.targets[&session.target].name,
-            self.clusters[&session.cluster].name,
-            self.now.since(since).as_secs()
+        let message = with_hint(
+            format!(
+                "a process of target {} on cluster {} has not ended {} s after its last spec",
+                self.targets[&session.target].name,
+                self.clusters[&session.cluster].name,
+                self.now.since(since).as_secs()
+            ),
+            "its after-suite may hang",
         );
         self.emit(EventKind::warning(message));
     }

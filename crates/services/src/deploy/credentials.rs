@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use multibeam_kubernetes::kubeconfig::for_pod::LONG_LIVED_TOKEN_HINT;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
+use multibeam_text::with_hint;
 use serde_json::Value;
 
 /// Credentials that expire within this time get a warning.
@@ -34,7 +35,12 @@ pub(crate) fn check_expiry(
         return Err(Error::input(format!("cluster `{cluster}`: its {kind} expired at {expiry}"))
             .hint(LONG_LIVED_TOKEN_HINT));
     } else if remaining < EXPIRY_WARNING_WINDOW {
-        notices.warn(format_args!("cluster `{cluster}`: its {kind} expires at {expiry}, and runs will fail after that (hint: {LONG_LIVED_TOKEN_HINT})"));
+        notices.warn(with_hint(
+            format!(
+                "cluster `{cluster}`: its {kind} expires at {expiry}, and runs will fail after that"
+            ),
+            LONG_LIVED_TOKEN_HINT,
+        ));
     }
     Ok(())
 }

@@ -19,6 +19,7 @@ use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::files::read_text;
 use multibeam_support::location::Location;
 use multibeam_support::notice::Notices;
+use multibeam_text::with_hint;
 use serde_json::json;
 
 use crate::deploy::credentials;
@@ -123,9 +124,12 @@ impl Plan {
             scheduled_file.extend(format!("name: {run_name}\n").as_bytes());
         }
         if options.schedule.is_some() && run_name == DEFAULT_RUN_NAME {
-            notices.warn(format_args!(
-                "the scheduled runs are named `{DEFAULT_RUN_NAME}`, like every run without a name, so `grid --name` and the metrics cannot tell them apart (hint: add `name: nightly` to {})",
-                run_file.display()
+            notices.warn(with_hint(
+                format!(
+                    "the scheduled runs are named `{DEFAULT_RUN_NAME}`, like every run without a name, so `grid \
+                     --name` and the metrics cannot tell them apart"
+                ),
+                format!("add `name: nightly` to {}", run_file.display()),
             ));
         }
         let cron_job = options.schedule.clone().map(|schedule| {
@@ -214,10 +218,13 @@ fn plan_workers(run_file: &LoadedRunFile, notices: &Notices) -> Result<Vec<Worke
     for cluster in &run_file.run.clusters {
         match plan_worker(cluster, notices).map(|new| workers.insert(new.name.clone(), new)) {
             Ok(None) => {}
-            Ok(Some(other)) => errors.push(Error::input(format!(
-                "the workers of {} and {} would both be called {} (hint: rename one cluster)",
-                other.cluster.name, cluster.name, other.name
-            ))),
+            Ok(Some(other)) => errors.push(
+                Error::input(format!(
+                    "the workers of {} and {} would both be called {}",
+                    other.cluster.name, cluster.name, other.name
+                ))
+                .hint("rename one cluster"),
+            ),
             Err(error) => errors.push(error),
         }
     }
@@ -262,9 +269,9 @@ fn warn_of_custom_suites(run_file: &LoadedRunFile, notices: &Notices) {
     let default_binary = PodSpec::default().suite;
     let mut binaries = run_file.run.targets.iter().map(|target| &target.suite.binary);
     if let Some(binary) = binaries.find(|binary| **binary != default_binary) {
-        notices.warn(format_args!(
-            "workers look for {binary} in their own image (hint: name an image that has it in \
-             kustomization.yaml, or leave out `suite.binary` for Kubernetes' suite)"
+        notices.warn(with_hint(
+            format!("workers look for {binary} in their own image"),
+            "name an image that has it in kustomization.yaml, or leave out `suite.binary` for Kubernetes' suite",
         ));
     }
 }

@@ -17,6 +17,7 @@ use multibeam_runs::grpc::site::{
 use multibeam_support::error::Error;
 use multibeam_support::files::{read_text, write_error, write_file};
 use multibeam_support::notice::Notices;
+use multibeam_text::with_hint;
 
 use crate::deploy::certificates::DeploymentCa;
 use crate::deploy::manifests;
@@ -140,9 +141,12 @@ pub async fn write_site(
         output.write(in_generated(name), 0o666, text.as_bytes())?;
     }
     if output.remove(in_generated(NAMESPACE_FILE))? {
-        notices.warn(format_args!(
-            "the namespace has moved from the kustomization to {}, so that `kubectl delete -k` keeps the ledger (hint: move your patches of it there, and do not let any tool prune it)",
-            site_dir.join(NAMESPACE_FILE).display()
+        notices.warn(with_hint(
+            format!(
+                "the namespace has moved from the kustomization to {}, so that `kubectl delete -k` keeps the ledger",
+                site_dir.join(NAMESPACE_FILE).display()
+            ),
+            "move your patches of it there, and do not let any tool prune it",
         ));
     }
     if options.file.is_none() {
@@ -150,9 +154,16 @@ pub async fn write_site(
     }
     let patches = site_dir.join(KUSTOMIZATION);
     if plan.has_mirror && !read_text(&patches)?.contains(WORKER_IMAGE) {
-        notices.warn(format_args!(
-            "workers run in {WORKER_IMAGE}:{WORKER_TAG}, which `images mirror` does not copy (hint: copy it to your mirror, and add `images: [{{name: {WORKER_IMAGE}, newName: {}/buildpack-deps}}]` to {})",
-            plan.registry, patches.display()
+        notices.warn(with_hint(
+            format!(
+                "workers run in {WORKER_IMAGE}:{WORKER_TAG}, which `images mirror` does not copy"
+            ),
+            format!(
+                "copy it to your mirror, and add `images: [{{name: {WORKER_IMAGE}, newName: {}/buildpack-deps}}]` to \
+                 {}",
+                plan.registry,
+                patches.display()
+            ),
         ));
     }
     let clusters = plan.workers.into_iter().map(|worker| worker.cluster.name).collect();

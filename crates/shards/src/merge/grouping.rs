@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::report::GoTime;
-use multibeam_text::join_with_and;
+use multibeam_text::{join_with_and, with_hint};
 
 use super::invocation::{Invocation, invocation_mismatch};
 use super::job::{Job, Part};
@@ -116,12 +116,18 @@ fn select_parts<'a>(
     for results in candidates.chunk_by(|a, b| a.shard == b.shard) {
         let Some((last, earlier)) = results.split_last() else { continue };
         for part in earlier {
-            match retry_mismatch(part, last).or_else(|| invocation_mismatch(part, last, invocations)) {
-                Some(reason) => target.problems.push(format!(
-                    "{last} is no repetition of run {}: {reason} (hint: tell targets apart with --name, --label, or MULTIBEAM_NAME)",
-                    part.run
+            match retry_mismatch(part, last)
+                .or_else(|| invocation_mismatch(part, last, invocations))
+            {
+                Some(reason) => target.problems.push(with_hint(
+                    format!("{last} is no repetition of run {}: {reason}", part.run),
+                    "tell targets apart with --name, --label, or MULTIBEAM_NAME",
                 )),
-                None => target.repeats.push(format!("{last} repeats run {}, which {} and does not count", part.run, describe_verdict(part))),
+                None => target.repeats.push(format!(
+                    "{last} repeats run {}, which {} and does not count",
+                    part.run,
+                    describe_verdict(part)
+                )),
             }
         }
         newest.push(last.clone());

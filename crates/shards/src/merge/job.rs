@@ -7,8 +7,8 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::timeline::Timeline;
 use multibeam_run_format::context::SHARD_LABEL;
 use multibeam_run_format::{RunJson, TargetJson};
-use multibeam_text::truncate_to_bytes;
 use multibeam_text::version::ClusterVersion;
+use multibeam_text::{truncate_to_bytes, with_hint};
 
 use crate::record::{DivisionRecord, SHARD_JSON, ShardRecord};
 use crate::shard::Shard;
@@ -231,7 +231,7 @@ impl<'a> Part<'a> {
             let (ours, theirs) = self.division_record.zip(other.division_record)?;
             let hint = "give all shards the same version of multibeam, and the same seed";
             (ours.division != theirs.division)
-                .then(|| format!("it divides the specs in another way (hint: {hint})"))
+                .then(|| with_hint("it divides the specs in another way", hint))
         })
     }
 

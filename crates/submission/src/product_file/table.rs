@@ -8,6 +8,7 @@ use multibeam_document::Format;
 use multibeam_document::table::{
     Field, KeyRule, Object, Rule, Ty, UserDefinedKeys, optional, required,
 };
+use multibeam_text::with_hint;
 
 /// A field of PRODUCT.yaml.
 #[derive(Debug, Clone, Copy)]
@@ -261,7 +262,7 @@ impl FieldInfo {
     pub(crate) fn check(&self, value: &str) -> Result<(), String> {
         match self.kind {
             FieldKind::Text(rule) if (rule.allows)(value) => Ok(()),
-            FieldKind::Text(rule) => Err(format!("expected {} (hint: {})", rule.what, rule.hint)),
+            FieldKind::Text(rule) => Err(with_hint(format!("expected {}", rule.what), rule.hint)),
             FieldKind::ProductType if PRODUCT_TYPES.contains(&value) => Ok(()),
             FieldKind::ProductType => Err(format!("expected {}", PRODUCT_TYPES.join(", "))),
         }

@@ -9,7 +9,7 @@ use multibeam_run_format::layout::is_single_path_component;
 use multibeam_runner::dry_runs_dir;
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
-use multibeam_text::join_with_and;
+use multibeam_text::{join_with_and, with_hint};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::child_process::{echo_and_run, print_escaped};
@@ -45,9 +45,10 @@ pub(super) async fn delete(
             Error::environment("timed out waiting, and the cancelled run is still cleaning up")
         })?;
         if !all && run.results().is_err() {
-            notices.note(
-                "the run did not reach its end (hint: `multibeam clean` removes what its specs have left)",
-            );
+            notices.note(with_hint(
+                "the run did not reach its end",
+                "`multibeam clean` removes what its specs have left",
+            ));
         }
         let deleted = delete_namespaces(&cluster, &run.directory.name()).await;
         deleted.map_err(|error| cluster_error(&error))?;
@@ -116,7 +117,10 @@ async fn run_multibeam_clean(
 ) -> Result<bool, Error> {
     let is_shared = !["sonobuoy", "conformance"].contains(&scope.namespace.as_str());
     if is_shared {
-        notices.note("other namespaces may hold the runs of others, so nothing more is removed (hint: `multibeam clean`)");
+        notices.note(with_hint(
+            "other namespaces may hold the runs of others, so nothing more is removed",
+            "`multibeam clean`",
+        ));
     }
     let mut clean =
         NativeCommand::new(&["clean", if dry_run || is_shared { "--dry-run" } else { "--yes" }]);

@@ -7,6 +7,7 @@ use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_runner::{DRY_RUN_FLAGS, Mode};
 use multibeam_support::error::Error;
 use multibeam_text::release::upstream_release;
+use multibeam_text::with_hint;
 
 use super::flags::Flags;
 use crate::native::{NativeCommand, REGISTRY_ENV};
@@ -178,8 +179,9 @@ impl E2eSettings {
         }
         if is_parallel && skip.is_empty() {
             skip.push(r"\[Serial\]".to_owned());
-            flags.notes.push(format!(
-                "as in Sonobuoy, {PARALLEL} without a skip leaves out the serial specs (hint: Multibeam needs no such flag)"
+            flags.notes.push(with_hint(
+                format!("as in Sonobuoy, {PARALLEL} without a skip leaves out the serial specs"),
+                "Multibeam needs no such flag",
             ));
         }
         command.add_flag("focus", focus);

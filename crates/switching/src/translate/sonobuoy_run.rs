@@ -6,6 +6,7 @@ use std::time::Duration;
 use multibeam_run_format::export::sonobuoy::to_yaml;
 use multibeam_runner::suites::repo_list::REPO_LIST_ENV;
 use multibeam_support::error::{Error, ErrorKind, OrFail as _};
+use multibeam_text::with_hint;
 use serde_json::Value;
 
 use super::built_in;
@@ -77,7 +78,10 @@ pub(super) async fn translate_run(
     });
     let mut command = if suite.is_some() {
         if !is_given && e2e.env.get(PARALLEL).is_some_and(|value| value == "false") {
-            flags.notes.push(format!("specs run one at a time, because {PARALLEL} is false (hint: set it to {ANY_PARALLELISM})"));
+            flags.notes.push(with_hint(
+                format!("specs run one at a time, because {PARALLEL} is false"),
+                format!("set it to {ANY_PARALLELISM}"),
+            ));
         }
         // The conformance image's default provider is `local`, but the suite's own default is `skeleton`.
         e2e.env.entry(PROVIDER.to_owned()).or_insert_with(|| "local".to_owned());

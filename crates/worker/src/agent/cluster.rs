@@ -12,10 +12,10 @@ use multibeam_kubernetes::{
     Baseline, CleanupScope, Cluster, ClusterAccess, ClusterError, LockError, Readiness, Server,
     SuiteMark, Timeouts,
 };
-use multibeam_model::cleanup;
 use multibeam_model::link::{ClusterIdentity, PrepareError};
 use multibeam_model::remark::ClusterFinding;
 use multibeam_rt::tasks::SpawnBoxed as _;
+use multibeam_text::{HintedText, with_hint};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -68,7 +68,7 @@ pub struct InvalidKubeconfig {
     /// True if the error is in the selected context, while the kubeconfig itself can be read.
     pub in_context: bool,
     /// The error message for the user.
-    pub message: String,
+    pub message: HintedText,
 }
 
 /// Validates a kubeconfig and its context without connecting, and returns the API server that it points to.
@@ -87,7 +87,7 @@ pub fn check_kubeconfig(
     };
     kubeconfig::resolve_server(&access).map_err(|error| InvalidKubeconfig {
         in_context: error.is_context_error(),
-        message: error.to_string(),
+        message: HintedText::of(&error),
     })
 }
 
@@ -169,9 +169,9 @@ impl ClusterConnection {
             .await
             .map_err(|error| environment_error(error.to_string()))?;
         let credentials = CredentialsDirectory::create().map_err(|error| {
-            environment_error(format!(
-                "cannot create a temporary directory for the suite's kubeconfig: {error} (hint: set TMPDIR \
-                 to a directory that you can write to)"
+            environment_error(with_hint(
+                format!("cannot create a temporary directory for the suite's kubeconfig: {error}"),
+                "set TMPDIR to a directory that you can write to",
             ))
         })?;
         let kubeconfig = cluster.write_suite_kubeconfig(credentials.path()).await;
@@ -424,15 +424,15 @@ impl ClusterConnection {
         let report = match cleaned.await {
             Ok(report) => report,
             Err(error) => {
-                let failed = vec![cleanup::not_started_line(&error)];
+                let failed = vec![format!("could not clean up: {error}")];
                 let hit_outage = error.is_transient();
                 return CleanupOutcome { failed, hit_outage, ..CleanupOutcome::default() };
             }
         };
         let removed =
-            report.removed.iter().map(|entry| cleanup::removed_line(&describe_entry(entry)));
+            report.removed.iter().map(|entry| format!("removed {}", describe_entry(entry)));
         let failed =
-            report.failed.iter().map(|entry| cleanup::not_removed_line(&describe_entry(entry)));
+            report.failed.iter().map(|entry| format!("could not remove {}", describe_entry(entry)));
         for entry in &report.kept {
             tracing::warn!(cluster = self.name(), "left in the cluster: {}", describe_entry(entry));
         }

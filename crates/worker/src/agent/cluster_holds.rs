@@ -13,6 +13,7 @@ use multibeam_kubernetes::{
 use multibeam_model::link::Prepare;
 use multibeam_model::worker_options::runs_as_ginkgo;
 use multibeam_model::{ProcessId, ProcessNumber, RunId, SessionId};
+use multibeam_text::with_hint;
 
 use super::cluster::{ClusterConnection, ClusterOperationError};
 
@@ -79,7 +80,10 @@ impl ClusterHolds {
         // Without clean-up, what other runs have left stays.
         let proof = if cleanup { locks.first() } else { None };
         if let Err(error) = sweep(&own_cluster, proof).await {
-            warnings.push(format!("namespaces of earlier runs may be left: {error} (hint: `multibeam clean` deletes them)"));
+            warnings.push(with_hint(
+                format!("namespaces of earlier runs may be left: {error}"),
+                "`multibeam clean` deletes them",
+            ));
         }
         let baseline_result = if cleanup {
             load_or_record_baseline(cluster, directory, &mut warnings).await

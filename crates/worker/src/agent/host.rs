@@ -6,6 +6,7 @@ use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_kubernetes::Finding;
 use multibeam_kubernetes::host::SuiteHostCheck;
 use multibeam_model::run::SuiteSpec;
+use multibeam_text::{HintedText, with_hint};
 
 use super::target::PreparedTarget;
 
@@ -59,13 +60,13 @@ pub fn missing_programs(suite: &SuiteSpec, binary: &Path, catalog: &Catalog) -> 
     let is_selected = |text: &str| catalog.is_kubernetes() && any_selected_contains(catalog, text);
     let missing =
         with_host_check(suite, binary, |host_check| host_check.missing_programs(is_selected));
-    let message = |Finding { what, why, todo, .. }| format!("{what}, so {why} (hint: {todo})");
+    let message = |Finding { what, why, todo, .. }| with_hint(format!("{what}, so {why}"), todo);
     missing.into_iter().map(message).collect()
 }
 
 /// An error message with a hint, if this host cannot start a suite because of its dynamic loader or libraries.
-pub(super) fn loader_error(suite: &SuiteSpec, binary: &Path) -> Option<String> {
+pub(super) fn loader_error(suite: &SuiteSpec, binary: &Path) -> Option<HintedText> {
     let Finding { what, todo, .. } =
         with_host_check(suite, binary, |host_check| host_check.check_loadable())?;
-    Some(format!("{what} (hint: {todo})"))
+    Some(HintedText::new(what, todo))
 }

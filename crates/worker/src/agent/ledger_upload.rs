@@ -15,6 +15,7 @@ use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::Replicas;
 use multibeam_rt::trace::InjectTraceContext;
+use multibeam_text::{Hinted, with_hint};
 use tonic::Status;
 use zstd::bulk::Compressor;
 
@@ -39,18 +40,17 @@ pub(super) struct LedgerUploader {
 }
 
 /// Why a report or a `BeforeSuite` result can never be stored.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub(super) enum LedgerUploadError {
     /// The aggregators refuse the request.
-    #[error("the aggregator refuses reports of this worker: {0}")]
+    #[message("the aggregator refuses reports of this worker: {_0}")]
     Refused(String),
     /// The aggregator's answer cannot be read.
-    #[error(
-        "the aggregator's answer cannot be read (hint: run the same version of multibeam everywhere)"
-    )]
+    #[message("the aggregator's answer cannot be read")]
+    #[hint("run the same version of multibeam everywhere")]
     UnreadableReply,
     /// The report cannot be compressed.
-    #[error("cannot compress a report: {0}")]
+    #[message("cannot compress a report: {_0}")]
     Compress(#[from] std::io::Error),
 }
 
@@ -114,9 +114,9 @@ impl LedgerUploader {
             let replies = report(server, vec![bytes.clone()]).await?;
             match replies.first().and_then(|bytes| Reply::decode(bytes).ok()) {
                 // The coordinator's ledger has every run that is under way.
-                Some(Reply::Refused(Refusal::NoSuchRun)) => Err(Status::unavailable(format!(
-                    "it has no run {} (hint: give the worker the aggregators of its coordinator)",
-                    self.run
+                Some(Reply::Refused(Refusal::NoSuchRun)) => Err(Status::unavailable(with_hint(
+                    format!("it has no run {}", self.run),
+                    "give the worker the aggregators of its coordinator",
                 ))),
                 reply => Ok(reply),
             }

@@ -13,7 +13,7 @@ use multibeam_model::link::{DiscoverySummary, Prepare, PrepareError};
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::secrets::{INHERITED_SECRETS, Redactor};
 use multibeam_model::worker_options::is_worker_variable;
-use multibeam_text::format_error_chain;
+use multibeam_text::HintedText;
 use sha2::{Digest, Sha256};
 
 use super::TargetSetup;
@@ -74,7 +74,7 @@ pub(super) async fn prepare_target(
 #[derive(Debug)]
 pub struct UnusableSuite {
     /// A message for the user that describes the problem and how to fix it.
-    pub message: String,
+    pub message: HintedText,
     /// Whether its filters select no spec.
     pub selects_nothing: bool,
 }
@@ -106,9 +106,12 @@ fn explain_discovery_error(
     suite: &SuiteSpec,
     options: &DiscoverOptions,
     error: &DiscoverError,
-) -> String {
-    let message = loader_error(suite, &options.suite).unwrap_or_else(|| format_error_chain(error));
-    suite_redactor(suite).redact(&message).into_owned()
+) -> HintedText {
+    let HintedText { text, hint } =
+        loader_error(suite, &options.suite).unwrap_or_else(|| HintedText::of(error));
+    let redactor = suite_redactor(suite);
+    let redact = |text: String| redactor.redact(&text).into_owned();
+    HintedText { text: redact(text), hint: hint.map(redact) }
 }
 
 /// A redactor for the secrets in a suite's settings, in its environment, and in its registry logins.
@@ -161,8 +164,8 @@ fn discovery_options(
 ///
 /// # Errors
 /// A message for the user if the file is missing or not executable.
-pub fn check_binary(path: &Path) -> Result<(), String> {
-    check_executable(path).map_err(|error| format_error_chain(&error))
+pub fn check_binary(path: &Path) -> Result<(), HintedText> {
+    check_executable(path).map_err(|error| HintedText::of(&error))
 }
 
 /// Runs discovery and builds the target. `suite` is `order.suite` with this host's paths. An error's `input` flag says
@@ -179,7 +182,7 @@ async fn build_target(
     let discovery = discover_or_reuse(&tools.guard, &request, true).await;
     let discovery = discovery.map_err(|error| PrepareError {
         input: true,
-        message: explain_discovery_error(suite, &request, &error),
+        message: explain_discovery_error(suite, &request, &error).to_string(),
     })?;
     let io_error = |action: &str, error: std::io::Error| PrepareError {
         input: false,

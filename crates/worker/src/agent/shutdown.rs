@@ -9,6 +9,7 @@ use multibeam_model::link::{
 };
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{ProcessId, RunId};
+use multibeam_text::with_hint;
 use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -153,10 +154,12 @@ impl Agent {
             }
         }
         for notices in runs_with_kills.iter().filter_map(|run| runs.notice_sender(run)) {
-            let warning = format!(
-                "the suite was killed during its clean-up on {}, and may have left resources behind (hint: \
-                 `limits.grace` sets the time limit)",
-                config.cluster
+            let warning = with_hint(
+                format!(
+                    "the suite was killed during its clean-up on {}, and may have left resources behind",
+                    config.cluster
+                ),
+                "`limits.grace` sets the time limit",
             );
             let _ = tokio::time::timeout(UPLOAD_GRACE, notices.warn(warning)).await;
         }

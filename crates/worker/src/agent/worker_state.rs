@@ -10,6 +10,7 @@ use futures::future::OptionFuture;
 use multibeam_kubernetes::lock::wait_if_abandoned;
 use multibeam_kubernetes::{ClusterAccess, LockSettings, Server, SuiteMark, components};
 use multibeam_model::attachment::CLUSTER_JSON;
+use multibeam_model::cleanup::CleanupLines;
 use multibeam_model::link::{Prepare, PrepareError, WorkerMessage};
 use multibeam_model::remark::ClusterFinding;
 use multibeam_model::{Epoch, ProcessId, RunId, TargetId};
@@ -406,16 +407,15 @@ impl WorkerState {
         run: &RunId,
         dead: BTreeSet<ProcessId>,
         mut is_idle: bool,
-    ) -> Vec<String> {
-        let Some(cluster) = self.cluster_connection() else { return Vec::new() };
+    ) -> CleanupLines {
+        let Some(cluster) = self.cluster_connection() else { return CleanupLines::default() };
         let deadline = Instant::now() + CLEAN_UP_RETRY_WINDOW;
-        let mut lines = Vec::new();
+        let mut removed = Vec::new();
         loop {
             let outcome = self.delete_leftovers_once(&cluster, run, &dead, is_idle).await;
-            lines.extend(outcome.removed);
+            removed.extend(outcome.removed);
             if !outcome.hit_outage || !cluster.wait_for_recovery(deadline).await {
-                lines.extend(outcome.failed);
-                return lines;
+                return CleanupLines::new(removed, outcome.failed);
             }
             // Other processes may have started by now.
             is_idle = false;

@@ -8,39 +8,38 @@ use multibeam_ginkgo::catalog::CatalogError;
 use multibeam_ginkgo::dryrun::DryRunError;
 use multibeam_ginkgo::probe::ProbeError;
 use multibeam_ginkgo::version::Version;
+use multibeam_text::Hinted;
 use thiserror::Error;
 
 use crate::guard::wire::Exit;
 use crate::suite::process::SpawnError;
 
 /// Why a suite cannot be run.
-#[derive(Debug, Error)]
+#[derive(Debug, Error, Hinted)]
 pub enum DiscoverError {
     /// There is no such file.
-    #[error(
-        "expected a suite binary at {suite}, but there is none (hint: build one with `ginkgo build` or `go test -c`, or check the path)"
-    )]
+    #[message("expected a suite binary at {}, but there is none", suite.display())]
+    #[hint("build one with `ginkgo build` or `go test -c`, or check the path")]
     NotFound {
         /// Path of the suite.
         suite: PathBuf,
     },
     /// The path is a directory or a device.
-    #[error(
-        "expected a suite binary at {suite}, but that is not a file (hint: name the binary itself, such as \
-         DIR/e2e.test)"
-    )]
+    #[message("expected a suite binary at {}, but that is not a file", suite.display())]
+    #[hint("name the binary itself, such as DIR/e2e.test")]
     NotAFile {
         /// Path of the suite.
         suite: PathBuf,
     },
     /// The file is not executable.
-    #[error("expected an executable suite binary at {suite} (hint: chmod +x {suite})")]
+    #[message("expected an executable suite binary at {}", suite.display())]
+    #[hint("chmod +x {}", suite.display())]
     NotExecutable {
         /// Path of the suite.
         suite: PathBuf,
     },
     /// The file cannot be read.
-    #[error("cannot read the suite binary {suite}")]
+    #[message("cannot read the suite binary {}", suite.display())]
     Unreadable {
         /// Path of the suite.
         suite: PathBuf,
@@ -49,18 +48,23 @@ pub enum DiscoverError {
         source: io::Error,
     },
     /// The suite is built with Ginkgo 1.
-    #[error(
-        "expected a suite built with Ginkgo 2, but {suite} is built with Ginkgo 1 (hint: Kubernetes uses Ginkgo 2 from 1.25 on)"
+    #[message(
+        "expected a suite built with Ginkgo 2, but {} is built with Ginkgo 1",
+        suite.display()
     )]
+    #[hint("Kubernetes uses Ginkgo 2 from 1.25 on")]
     GinkgoV1 {
         /// Path of the suite.
         suite: PathBuf,
     },
     /// The suite's Ginkgo cannot list specs without running the reporting nodes.
-    #[error(
-        "expected a suite built with Ginkgo 2.15 or newer, but {suite} is built with Ginkgo {} or older, so listing its specs would run its reporting nodes (hint: `go get github.com/onsi/ginkgo/v2@latest`)",
-        format_args!("{}.{}", .below.major, .below.minor.saturating_sub(1))
+    #[message(
+        "expected a suite built with Ginkgo 2.15 or newer, but {suite} is built with Ginkgo {} or older, so listing \
+         its specs would run its reporting nodes",
+        format_args!("{}.{}", below.major, below.minor.saturating_sub(1)),
+        suite = suite.display()
     )]
+    #[hint("`go get github.com/onsi/ginkgo/v2@latest`")]
     GinkgoTooOld {
         /// Path of the suite.
         suite: PathBuf,
@@ -68,23 +72,32 @@ pub enum DiscoverError {
         below: Version,
     },
     /// Something else than its Ginkgo keeps the suite from listing its specs without running the reporting nodes.
-    #[error(
-        "listing the specs of {suite} would run its reporting nodes, such as ReportAfterSuite (hint: in a suite that sets Ginkgo's options in code, let those nodes return if MULTIBEAM_DISCOVERY is set)"
+    #[message(
+        "listing the specs of {} would run its reporting nodes, such as ReportAfterSuite",
+        suite.display()
+    )]
+    #[hint(
+        "in a suite that sets Ginkgo's options in code, let those nodes return if MULTIBEAM_DISCOVERY is set"
     )]
     ReportingNodesWouldRun {
         /// Path of the suite.
         suite: PathBuf,
     },
     /// A spec's name or label has a secret. Names identify specs, so they cannot be redacted.
-    #[error(
-        "the name or a label of the spec at {location} has a secret of the suite's arguments or variables, which every report would show (hint: keep it out of the name)"
+    #[message(
+        "the name or a label of the spec at {location} has a secret of the suite's arguments or variables, which every \
+         report would show"
     )]
+    #[hint("keep it out of the name")]
     SecretInName {
         /// Where the spec is defined.
         location: String,
     },
     /// The binary runs, but is not a Ginkgo suite.
-    #[error("expected a Ginkgo 2 suite, but {suite} left no report of a dry run ({exit}){output}")]
+    #[message(
+        "expected a Ginkgo 2 suite, but {} left no report of a dry run ({exit}){output}",
+        suite.display()
+    )]
     NotGinkgo {
         /// Path of the suite.
         suite: PathBuf,
@@ -94,7 +107,7 @@ pub enum DiscoverError {
         output: Output,
     },
     /// The suite refuses its arguments, or fails while it builds its spec tree.
-    #[error("the dry run of {suite} failed ({exit}){output}")]
+    #[message("the dry run of {} failed ({exit}){output}", suite.display())]
     DryRunFailed {
         /// Path of the suite.
         suite: PathBuf,
@@ -104,7 +117,8 @@ pub enum DiscoverError {
         output: Output,
     },
     /// The report of the dry run is damaged.
-    #[error("cannot read the dry run of {suite}")]
+    #[message("cannot read the dry run of {}: {}", suite.display(), source.message())]
+    #[optional_hint(source.hint())]
     DryRunReport {
         /// Path of the suite.
         suite: PathBuf,
@@ -113,9 +127,8 @@ pub enum DiscoverError {
         source: DryRunError,
     },
     /// The filters select nothing.
-    #[error(
-        "no spec selected out of the {total} of {suite} (hint: check focus, skip, and label filter)"
-    )]
+    #[message("no spec selected out of the {total} of {}", suite.display())]
+    #[hint("check focus, skip, and label filter")]
     NothingSelected {
         /// Path of the suite.
         suite: PathBuf,
@@ -123,15 +136,16 @@ pub enum DiscoverError {
         total: usize,
     },
     /// The suite's source has an `FIt` or similar.
-    #[error(
-        "{suite} has programmatic focus, so most of its specs would never run (hint: remove FIt, FDescribe, and Focus from its source, or allow it for a run that is not certified)"
+    #[message("{} has programmatic focus, so most of its specs would never run", suite.display())]
+    #[hint(
+        "remove FIt, FDescribe, and Focus from its source, or allow it for a run that is not certified"
     )]
     ProgrammaticFocus {
         /// Path of the suite.
         suite: PathBuf,
     },
     /// The probe failed: the start of the suite that lists its specs through Ginkgo's parallel protocol.
-    #[error("the probe of {suite} failed ({exit}){output}")]
+    #[message("the probe of {} failed ({exit}){output}", suite.display())]
     Probe {
         /// Path of the suite.
         suite: PathBuf,
@@ -144,15 +158,16 @@ pub enum DiscoverError {
         source: ProbeError,
     },
     /// The dry run and the listing through Ginkgo's parallel protocol contradict each other.
-    #[error("the suite cannot be sharded")]
+    #[message("the suite cannot be sharded: {}", _0.message())]
+    #[optional_hint(_0.hint())]
     Catalog(#[from] CatalogError),
     /// One of the user's arguments cannot be used.
-    #[error("the suite's arguments cannot be used")]
+    #[message("the suite's arguments cannot be used: {}", _0.message())]
+    #[optional_hint(_0.hint())]
     Arguments(#[from] ArgvError),
     /// The suite hangs.
-    #[error(
-        "{suite} took longer than {seconds} s to {what} and was killed (hint: this needs no cluster; look for code that waits outside of specs){output}"
-    )]
+    #[message("{} took longer than {seconds} s to {what} and was killed{output}", suite.display())]
+    #[hint("this needs no cluster; look for code that waits outside of specs")]
     TimedOut {
         /// Path of the suite.
         suite: PathBuf,
@@ -164,12 +179,11 @@ pub enum DiscoverError {
         output: Output,
     },
     /// The process could not be started.
-    #[error("cannot start the suite")]
+    #[message("cannot start the suite")]
     Spawn(#[from] SpawnError),
     /// The cache directory cannot be created.
-    #[error(
-        "cannot create the cache directory {directory}: {cause} (hint: set XDG_CACHE_HOME to use another place)"
-    )]
+    #[message("cannot create the cache directory {}: {cause}", directory.display())]
+    #[hint("set XDG_CACHE_HOME to use another place")]
     Cache {
         /// The directory.
         directory: PathBuf,
@@ -177,7 +191,7 @@ pub enum DiscoverError {
         cause: io::Error,
     },
     /// Another system error, with a file of the cache or with the loopback server.
-    #[error("cannot {what}")]
+    #[message("cannot {what}")]
     Io {
         /// The action that failed.
         what: String,

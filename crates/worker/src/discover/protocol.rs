@@ -9,7 +9,7 @@ use multibeam_ginkgo::version::Version;
 
 use super::DiscoverError;
 use super::discoverer::Discoverer;
-use crate::suite::crash_output::REPLACED_TRANSPORT_MESSAGE;
+use crate::suite::crash_output::replaced_transport_message;
 use crate::suite::server::Protocol;
 
 impl Discoverer<'_> {
@@ -59,7 +59,7 @@ impl Discoverer<'_> {
 
     /// The error for a suite whose messages never arrive, because it has replaced Go's default HTTP transport.
     pub(super) fn replaced_transport_error(&self) -> DiscoverError {
-        let error = io::Error::other(format!("its process {REPLACED_TRANSPORT_MESSAGE}"));
+        let error = io::Error::other(format!("its process {}", replaced_transport_message()));
         DiscoverError::io(format!("run {}", self.suite_path().display()))(error)
     }
 

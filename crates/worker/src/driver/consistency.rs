@@ -3,6 +3,7 @@
 use multibeam_ginkgo::protocol::{Answer, SuiteReport};
 use multibeam_ginkgo::spec::SpecHeader;
 use multibeam_model::link::{ProcessEvent, StopMode};
+use multibeam_text::with_hint;
 
 use super::deadline::SuiteDeadline;
 use super::failure::SuiteEnd;
@@ -59,7 +60,10 @@ impl Driver {
         if suite.header.suite_succeeded && self.surplus_spec_count > self.serial.renamed_spec_count
         {
             let process = self.process;
-            self.report_mismatch(format!("suite process {process} selects specs that were not selected in the discovery {SAME_SPECS_HINT}"), out);
+            let message = format!(
+                "suite process {process} selects specs that were not selected in the discovery"
+            );
+            self.report_mismatch(with_hint(message, SAME_SPECS_HINT), out);
         }
         self.suite_end = Some(SuiteEnd::from(&suite));
         if !self.process.number.is_first() {

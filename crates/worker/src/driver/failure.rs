@@ -10,7 +10,7 @@ use multibeam_model::outcome::ProcessEnd;
 use nix::sys::signal::Signal;
 
 use crate::suite::crash_output::{
-    FAILED_TEST_PREFIX, REPLACED_TRANSPORT_MESSAGE, has_finished_tests,
+    FAILED_TEST_PREFIX, has_finished_tests, replaced_transport_message,
 };
 
 /// Exit status of a suite that passed with programmatic focus.
@@ -106,7 +106,7 @@ impl ExitContext<'_> {
             None => self.has_crashed() && has_finished_tests(self.output),
         };
         if lost_connection && !self.stopped {
-            return Some(REPLACED_TRANSPORT_MESSAGE.to_owned());
+            return Some(replaced_transport_message());
         }
         let Some(suite) = self.suite_end else {
             let has_failed = self.has_crashed() || self.phase == ProcessPhase::Finishing;
@@ -234,7 +234,7 @@ mod tests {
             check("crash", at(phase, Signal(11)), Some(&before("killed by signal 11")));
             let lost_connection =
                 ExitContext { output: "--- FAIL: TestSpecs\nFAIL\n", ..at(phase, Exit(1)) };
-            check("its messages were lost", lost_connection, Some(REPLACED_TRANSPORT_MESSAGE));
+            check("its messages were lost", lost_connection, Some(&replaced_transport_message()));
         }
         check("others take its place", at(ProcessPhase::Waiting, Signal(9)), None);
         let killed = before("killed by signal 9");

@@ -4,10 +4,16 @@
 use multibeam_ginkgo::protocol::{Request, SpecReport};
 use multibeam_ginkgo::report::{GoTime, SyntheticOutcome};
 use multibeam_ginkgo::spec::{SpecKey, SpecState};
+use multibeam_text::with_hint;
 
 use super::{Driver, ExpectedSpec, Output, SuiteMap, Ticket};
 
-const MISSING_REPORT_MESSAGE: &str = "the suite process ran this spec but sent no report of it, so its result is unknown (hint: Ginkgo cannot send a report entry whose value has no JSON, such as NaN, a channel, or a function)";
+fn missing_report_message() -> String {
+    with_hint(
+        "the suite process ran this spec but sent no report of it, so its result is unknown",
+        "Ginkgo cannot send a report entry whose value has no JSON, such as NaN, a channel, or a function",
+    )
+}
 
 impl Driver {
     /// Handles a request. If it reveals a missing report, it is postponed until a substitute report is durable.
@@ -44,7 +50,7 @@ impl Driver {
     fn substitute(&self, expected: &ExpectedSpec) -> Option<SpecReport> {
         let substitute = SyntheticOutcome {
             state: if expected.selected { SpecState::Failed } else { SpecState::Skipped },
-            message: if expected.selected { MISSING_REPORT_MESSAGE } else { "" }.to_owned(),
+            message: if expected.selected { missing_report_message() } else { String::new() },
             start_time: GoTime::default(),
             end_time: GoTime::default(),
             parallel_process: self.process.number.0.into(),

@@ -11,6 +11,7 @@ use multibeam_model::link::{ProcessEvent, SessionFact, StopMode};
 use multibeam_model::outcome::LossCause;
 use multibeam_model::spec_text::is_disruptive;
 use multibeam_model::{AttemptId, SpecState};
+use multibeam_text::with_hint;
 
 use super::convert::{
     event_message, from_ginkgo_state, is_non_interrupt_failure, outage_could_explain,
@@ -39,10 +40,9 @@ impl ReportMatch {
     pub(super) fn mismatch_if_ran(reported: &SpecHeader) -> Option<Self> {
         let has_run = reported.run_time > 0 && !reported.was_skipped_without_running();
         has_run.then(|| {
-            Self::Mismatch(format!(
-                "{} ran although it was not selected in the discovery {SAME_SPECS_HINT}",
-                reported.key()
-            ))
+            let message =
+                format!("{} ran although it was not selected in the discovery", reported.key());
+            Self::Mismatch(with_hint(message, SAME_SPECS_HINT))
         })
     }
 }
@@ -119,11 +119,8 @@ impl Driver {
                 if expected.selected
                     && from_ginkgo_state(report.header.state) == SpecState::Pending =>
             {
-                let message = format!(
-                    "{} is pending, unlike in the discovery {SAME_SPECS_HINT}",
-                    expected.key
-                );
-                self.report_mismatch(message, out);
+                let message = format!("{} is pending, unlike in the discovery", expected.key);
+                self.report_mismatch(with_hint(message, SAME_SPECS_HINT), out);
                 out.push(Output::Answer(ticket, Answer::Ok));
             }
             ReportMatch::Report { attempt, ordinal, expected } => {
@@ -149,7 +146,7 @@ impl Driver {
         }
     }
 
-    /// Records that a reporting node failed for an unselected spec. The failure is attributed to the process, because
+    /// Records that a reporting node failed for an unselected spec. It becomes the failure of a suite node, because
     /// the ledger cannot store a result for such a spec.
     fn on_reporting_node_failure(
         &mut self,
@@ -167,7 +164,8 @@ impl Driver {
             process: process.number.0,
             ended: GoTime::parse(&spec.start_time).unwrap_or_default(),
         };
-        let report = SpecReport::parse(failed.report().into()).expect("it is a spec report");
+        let report = failed.report_as_node("reporting nodes of unselected specs");
+        let report = SpecReport::parse(report.into()).expect("it is a spec report");
         self.handle_node_report(ticket, report, out);
     }
 

@@ -6,11 +6,12 @@ use std::collections::BTreeSet;
 use multibeam_ginkgo::dryrun::SuiteHeader;
 use multibeam_ginkgo::spec::SpecKey;
 use multibeam_model::{GroupId, ProcessNumber, SpecIndex};
+use multibeam_text::Hinted;
 
 use crate::names::name_similarity;
 
 /// The hint for a suite whose processes differ from its discovery.
-pub(super) const SAME_SPECS_HINT: &str = "(hint: which specs a suite has and selects must not depend on the process number, the time, or chance)";
+pub(super) const SAME_SPECS_HINT: &str = "which specs a suite has and selects must not depend on the process number, the time, or chance";
 
 /// One spec that a group should report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,19 +38,22 @@ pub struct SuiteMap {
 }
 
 /// How a process's suite differs from the discovered one. Each message is a phrase to follow "suite process N".
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub(super) enum Mismatch {
-    #[error(
-        "has the seed {found} instead of {expected} (hint: the suite must not set RandomSeed itself)"
-    )]
+    #[message("has the seed {found} instead of {expected}")]
+    #[hint("the suite must not set RandomSeed itself")]
     Seed { found: i64, expected: i64 },
-    #[error("has RandomizeAllSpecs set to {0} instead of {expected} (hint: the suite must set it everywhere or nowhere)", expected = !.0)]
+    #[message("has RandomizeAllSpecs set to {_0} instead of {expected}", expected = !_0)]
+    #[hint("the suite must set it everywhere or nowhere")]
     RandomizeAll(bool),
-    #[error("has {found} specs instead of {total} {SAME_SPECS_HINT}")]
+    #[message("has {found} specs instead of {total}")]
+    #[hint("{SAME_SPECS_HINT}")]
     Total { found: u32, total: usize },
-    #[error("selects {found} specs instead of {nearest} {SAME_SPECS_HINT}")]
+    #[message("selects {found} specs instead of {nearest}")]
+    #[hint("{SAME_SPECS_HINT}")]
     Selected { found: usize, nearest: usize },
-    #[error("has a spec that discovery did not find: {0:?} {SAME_SPECS_HINT}")]
+    #[message("has a spec that discovery did not find: {_0:?}")]
+    #[hint("{SAME_SPECS_HINT}")]
     UnknownSpec(String),
 }
 

@@ -79,6 +79,22 @@ fn a_library_with_tests_has_them_run() {
 }
 
 #[test]
+fn only_one_module_puts_brackets_around_a_hint() {
+    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates");
+    let mut printers = Vec::new();
+    for (path, text) in sources(&crates) {
+        let path = path.strip_prefix(&crates).unwrap().to_str().unwrap().to_owned();
+        let shipped = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        // A function's first parameter may be called `hint`.
+        let has_brackets = |line: &str| line.contains("(hint: ") && !line.contains("fn ");
+        if !path.contains("/tests") && shipped.lines().any(has_brackets) {
+            printers.push(path);
+        }
+    }
+    assert_eq!(printers, ["text/src/hint.rs"]);
+}
+
+#[test]
 fn no_module_comes_from_another_crate() {
     for package in members() {
         for (path, text) in sources(package_dir(&package)) {

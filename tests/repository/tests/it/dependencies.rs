@@ -9,7 +9,8 @@ use crate::cargo::{host, metadata};
 
 /// The crates of this workspace, and what each may use outside of its tests. All may use `text` and `files`.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
-    ("multibeam-text", &[]),
+    ("multibeam-text", &["text-derive"]),
+    ("multibeam-text-derive", &[]),
     ("multibeam-files", &[]),
     ("multibeam-model", &[]),
     ("multibeam-proto", &["model"]),

@@ -8,7 +8,7 @@ use multibeam_coverage::{AuditLogSet, ImportSummary, Store, StoreError};
 use multibeam_runs::coverage::openapi;
 use multibeam_runs::coverage::store::{count_of, warn_about_unreadable_input};
 use multibeam_support::files::write_error;
-use multibeam_text::shell;
+use multibeam_text::{shell, with_hint};
 use serde_json::json;
 
 use super::listen::receive_audit_events;
@@ -62,17 +62,24 @@ pub(super) fn run(args: &AddArgs, store_path: &Path) -> Result<Exit, CliError> {
     let (quoted_run, run_argument) =
         (shell::quote_word(&log.run), shell::quote_positional(&log.run));
     if let (Some(logged_release), Some(release)) = (imported.other_release, imported.release) {
-        warn(format_args!(
-            "the log is from a control plane of {logged_release}, but counts for {release} (hint: `multibeam coverage remove {run_argument}` undoes this)"
+        warn(with_hint(
+            format!(
+                "the log is from a control plane of {logged_release}, but counts for {release}"
+            ),
+            format!("`multibeam coverage remove {run_argument}` undoes this"),
         ));
     }
     if imported.requests == 0 && imported.events > 0 && !imported.had_run && args.run.is_some() {
-        print_note(format_args!(
-            "these requests count for another run already, so there is no run {quoted_run} (hint: `multibeam coverage runs` lists them, and `remove` removes one)"
+        print_note(with_hint(
+            format!(
+                "these requests count for another run already, so there is no run {quoted_run}"
+            ),
+            "`multibeam coverage runs` lists them, and `remove` removes one",
         ));
     } else if imported.requests > 0 && imported.had_run && args.run.is_none() {
-        print_note(format_args!(
-            "{quoted_run} has earlier logs too (hint: --run NAME keeps logs apart)"
+        print_note(with_hint(
+            format!("{quoted_run} has earlier logs too"),
+            "--run NAME keeps logs apart",
         ));
     }
     if args.json {
@@ -121,9 +128,10 @@ fn add_from_webhook(
         let imported = match store.add_lines(log, buffer.as_bytes()) {
             Err(StoreError::Release(_)) if !is_last && buffer.len() < MAX_BUFFERED_BYTES => {
                 if buffer.len() == lines.len() {
-                    print_note(
-                        "events wait until one of them names the release (hint: --release v1.36)",
-                    );
+                    print_note(with_hint(
+                        "events wait until one of them names the release",
+                        "--release v1.36",
+                    ));
                 }
                 return Ok(());
             }

@@ -1,6 +1,7 @@
 //! `multibeam coverage gate`: fails if a release added API operations without conformance tests.
 
 use multibeam_model::judgement::{Evidence, Judgement};
+use multibeam_text::with_hint;
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -26,7 +27,7 @@ pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, 
             CliError::new(Judgement::default().into(), message)
                 .hint("`multibeam coverage add LOG` adds one")
         })?;
-        print_note(format_args!("the newest run is {newest} (hint: --run NAME judges another)"));
+        print_note(with_hint(format!("the newest run is {newest}"), "--run NAME judges another"));
         scope.run = Some(newest);
     }
     let has_old_requests = args.run.is_none() && store.spans_several_days(&scope)?;

@@ -10,7 +10,7 @@ use multibeam_forecast::{
 use multibeam_html::{Bar, BarKind, Column, Lane, Page, Row, Timeline, table};
 use multibeam_text::escape_unprintable;
 
-use super::{PlanView, UNKNOWN_TIME_TEXT};
+use super::{PlanView, unknown_time_text};
 use crate::terminal::{count, short_duration};
 
 /// Renders the report. If a target's spec durations are mostly guesses, its estimate, the timeline, and the critical
@@ -23,7 +23,7 @@ pub(crate) fn render_report(plan: &PlanView<'_>) -> String {
     }
     let times = html! {
         @if !estimated.is_empty() { (estimates_table(plan, &estimated)) }
-        @for (guessed_target, _) in &guessed { p { "The time of " (escape_unprintable(&guessed_target.name)) " is " (UNKNOWN_TIME_TEXT) "." } }
+        @for (guessed_target, _) in &guessed { p { "The time of " (escape_unprintable(&guessed_target.name)) " is " (unknown_time_text()) "." } }
     };
     let page = Page::new(&format!("Plan of {}", plan.run.name))
         .introduction(html! { p { (plan.assumptions()) } })

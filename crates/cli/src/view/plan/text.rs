@@ -7,7 +7,7 @@ use std::time::Duration;
 use multibeam_forecast::{GroupExecution, WHAT_IF_EXTRA_PROCESSES};
 use multibeam_model::{ClusterId, TargetId};
 
-use super::{PlanView, ProcessRow, UNKNOWN_TIME_TEXT, shards};
+use super::{PlanView, ProcessRow, shards, unknown_time_text};
 use crate::terminal::{
     Line, Role, Style, count, sanitize_line, short_duration, shorten_keeping_distinct,
 };
@@ -29,7 +29,7 @@ pub(crate) fn write(
         let name = Line::styled(Role::Bold, &scenario.name);
         writeln!(out, "{}", name.paint(style))?;
         if plan.guessed_targets.contains(&id) {
-            writeln!(out, "  {:<12}{UNKNOWN_TIME_TEXT}", "expected")?;
+            writeln!(out, "  {:<12}{}", "expected", unknown_time_text())?;
         } else {
             for line in estimate_lines(plan, id, width) {
                 writeln!(out, "{}", line.paint(style))?;

@@ -25,6 +25,7 @@ use crate::client::kubeconfig::private::replace_in_kubeconfigs;
 use crate::client::redact::redact;
 use crate::client::tls::{self, ServerTrust, TlsError};
 use crate::client::transport::{self, ConnectOptions, HttpClient, basic_auth_header};
+use multibeam_text::{Hinted, with_hint};
 use multibeam_trust::proxy::{ProxyError, environment_proxy};
 
 /// How long before its expiry a token is renewed. The margin gives suite processes, which reread their token file once
@@ -56,21 +57,23 @@ enum RenewError {
 }
 
 /// How the exchange with an identity provider has failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 enum ProviderError {
     #[error(transparent)]
+    #[message("{_0}")]
     Request(#[from] http::Error),
-    #[error("cannot be reached: {}", short_cause(.0.as_ref()))]
+    #[message("cannot be reached: {}", short_cause(_0.as_ref()))]
     Unreachable(#[from] BoxError),
-    #[error("did not answer within {} s", .0.as_secs_f64())]
+    #[message("did not answer within {} s", _0.as_secs_f64())]
     Timeout(Duration),
-    #[error("answered more than the limit of {} MiB", MAX_RESPONSE_BYTES >> 20)]
+    #[message("answered more than the limit of {} MiB", MAX_RESPONSE_BYTES >> 20)]
     TooLarge,
-    #[error("answered {status} {reason}")]
+    #[message("answered {status} {reason}")]
     Refused { status: StatusCode, reason: String },
-    #[error("does not answer like an OpenID provider")]
+    #[message("does not answer like an OpenID provider")]
     NotOpenId,
-    #[error("gave no id-token (hint: the login needs the scope `openid`)")]
+    #[message("gave no id-token")]
+    #[hint("the login needs the scope `openid`")]
     NoIdToken,
 }
 
@@ -114,8 +117,9 @@ pub(super) async fn fetch_credentials(
         Err(_) if remaining.is_some_and(|remaining| remaining > SignedDuration::from_secs(10)) => {
             credentials(source, &current.id)
         }
-        Err(error) => Err(source.unusable_error(format!(
-            "the id-token has expired and cannot be renewed: {error} (hint: log in again)"
+        Err(error) => Err(source.unusable_error(with_hint(
+            format!("the id-token has expired and cannot be renewed: {error}"),
+            "log in again",
         ))),
     }
 }
@@ -138,8 +142,11 @@ fn unsupported_provider_message(name: &str) -> String {
         "azure" => "install kubelogin, then `kubelogin convert-kubeconfig`",
         _ => "use an exec plugin",
     };
-    format!(
-        "kubectl and suites have not supported the authentication provider `{name}` since v1.26, expected `oidc` (hint: {hint})"
+    with_hint(
+        format!(
+            "kubectl and suites have not supported the authentication provider `{name}` since v1.26, expected `oidc`"
+        ),
+        hint,
     )
 }
 

@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::Uri;
 use kube::config::{AuthInfo, Cluster, Kubeconfig};
+use multibeam_text::with_hint;
 
 use super::ClusterAccess;
 use crate::client::bounded_file;
@@ -77,9 +78,9 @@ fn make_cluster_portable(cluster: &mut Cluster) -> Result<(), String> {
     let host =
         uri.as_ref().and_then(Uri::host).ok_or_else(|| format!("its `{key}` is not a URL"))?;
     if is_this_host(host) {
-        return Err(format!(
-            "its `{key}` is at {host}, which in a pod is the pod itself (hint: use an address that \
-             pods can reach; for kind, `kind get kubeconfig --internal` has one)"
+        return Err(with_hint(
+            format!("its `{key}` is at {host}, which in a pod is the pod itself"),
+            "use an address that pods can reach; for kind, `kind get kubeconfig --internal` has one",
         ));
     }
     inline_file(&mut cluster.certificate_authority, &mut cluster.certificate_authority_data)
@@ -87,14 +88,15 @@ fn make_cluster_portable(cluster: &mut Cluster) -> Result<(), String> {
 
 fn make_user_portable(user: &mut AuthInfo) -> Result<(), String> {
     if user.exec.is_some() {
-        return Err(format!(
-            "it runs an exec plugin, which the pod does not have (hint: {LONG_LIVED_TOKEN_HINT})"
+        return Err(with_hint(
+            "it runs an exec plugin, which the pod does not have",
+            LONG_LIVED_TOKEN_HINT,
         ));
     }
     if user.auth_provider.is_some() {
-        return Err(format!(
-            "it has an `auth-provider`, whose renewed tokens a pod cannot keep \
-             (hint: {LONG_LIVED_TOKEN_HINT})"
+        return Err(with_hint(
+            "it has an `auth-provider`, whose renewed tokens a pod cannot keep",
+            LONG_LIVED_TOKEN_HINT,
         ));
     }
     // As in kubectl, a token file takes precedence over an inline token.

@@ -9,7 +9,7 @@ use std::fmt;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use multibeam_text::count;
+use multibeam_text::{count, with_hint};
 
 use super::node::{CONTROL_PLANE_TAINT, NodeView};
 use super::pod::PodView;
@@ -178,8 +178,11 @@ impl<'a> StartupState<'a> {
         let tainted: Vec<&NodeView> = blocking.iter().copied().filter(has_leftover_taint).collect();
         if !tainted.is_empty() {
             let nodes = describe(tainted);
-            return Some(format!(
-                "an earlier suite has left taints, for which the suite waits until it fails: {nodes} (hint: `multibeam clean` removes them)"
+            return Some(with_hint(
+                format!(
+                    "an earlier suite has left taints, for which the suite waits until it fails: {nodes}"
+                ),
+                "`multibeam clean` removes them",
             ));
         }
         let is_old = |since: Option<Timestamp>| self.age(since) > WAIT_FOR_FIRST_NODE;
@@ -191,10 +194,15 @@ impl<'a> StartupState<'a> {
             |node: &&NodeView| is_old(node.changed_at) || !node.ready && node.changed_at.is_none();
         let nothing_is_starting =
             blocking.is_empty() || !has_new_pods && blocking.iter().all(is_stuck);
-        (self.usable_node_count() == 0 && nothing_is_starting && !self.nodes.is_empty()).then(|| {
-            let nodes = describe(self.nodes.iter().collect());
-            format!("no node can run test pods, and none is starting: {nodes} (hint: add a node, or make one usable)")
-        })
+        (self.usable_node_count() == 0 && nothing_is_starting && !self.nodes.is_empty()).then(
+            || {
+                let nodes = describe(self.nodes.iter().collect());
+                with_hint(
+                    format!("no node can run test pods, and none is starting: {nodes}"),
+                    "add a node, or make one usable",
+                )
+            },
+        )
     }
 
     /// The flags with which the suite continues without the nodes that are not usable now.

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Namespace;
+use multibeam_text::with_hint;
 
 use super::tool::{Tool, ToolNamespace, is_multibeam_run_object, role_belongs_to};
 use super::{Leftover, LeftoverScan};
@@ -152,8 +153,10 @@ impl Inventory {
         }
         for ToolNamespace { tool, name, uid, is_created_by_tool } in &self.tools {
             if *is_created_by_tool && with_results.contains(&&**name) {
-                let reason =
-                    format!("{tool} keeps results there (hint: retrieve them, and add --by-name)");
+                let reason = with_hint(
+                    format!("{tool} keeps results there"),
+                    "retrieve them, and add --by-name",
+                );
                 record_kept(&mut scan, LeftoverKind::Namespace, name, reason);
             } else if *is_created_by_tool {
                 let reason = format!("created by {tool}");

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::api::core::v1::{Namespace, Node};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
+use multibeam_text::Hinted;
 use serde::{Deserialize, Serialize};
 
 use super::lists::ClusterScopedObjects;
@@ -137,10 +138,9 @@ struct VersionedBaseline {
 const FORMAT_VERSION: u32 = 1;
 
 /// A stored baseline has an unsupported format version.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "the baseline has format version {0}, expected {FORMAT_VERSION} (hint: it was written by another version of multibeam)"
-)]
+#[derive(Debug, thiserror::Error, Hinted)]
+#[message("the baseline has format version {_0}, expected {FORMAT_VERSION}")]
+#[hint("it was written by another version of multibeam")]
 pub struct UnknownFormat(u32);
 
 impl TryFrom<VersionedBaseline> for Baseline {

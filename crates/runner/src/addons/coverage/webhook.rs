@@ -20,6 +20,7 @@ use multibeam_coverage::events::redact_to_log_lines;
 use multibeam_rt::local_user::Stranger;
 use multibeam_rt::tls::{Incoming, Security};
 use multibeam_support::error::{Error, ErrorKind};
+use multibeam_text::{Hinted, with_hint};
 use sha2::{Digest as _, Sha256};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -46,21 +47,21 @@ const MIN_TOKEN_LEN: usize = 16;
 pub type Refusal = (StatusCode, String);
 
 /// The webhook cannot listen.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Hinted)]
 pub enum WebhookError {
     /// Other hosts could reach the webhook without TLS.
-    #[error("{address} is not a loopback address, expected --ca, --cert, and --key")]
+    #[message("{address} is not a loopback address, expected --ca, --cert, and --key")]
+    #[hint("`multibeam coverage policy --for webhook` explains how to generate them")]
     NeedsTls {
         /// The listen address.
         address: SocketAddr,
     },
     /// The password is easy to guess.
-    #[error(
-        "expected at least {MIN_TOKEN_LEN} characters in {TOKEN_ENV} (hint: `openssl rand -hex 16` generates a token)"
-    )]
+    #[message("expected at least {MIN_TOKEN_LEN} characters in {TOKEN_ENV}")]
+    #[hint("`openssl rand -hex 16` generates a token")]
     ShortToken,
     /// The address cannot be used.
-    #[error("cannot listen for audit events on {address}")]
+    #[message("cannot listen for audit events on {address}")]
     Bind {
         /// The listen address.
         address: SocketAddr,
@@ -151,12 +152,8 @@ pub async fn bind(address: SocketAddr) -> Result<TcpListener, WebhookError> {
 
 impl From<WebhookError> for Error {
     fn from(error: WebhookError) -> Self {
-        match error {
-            WebhookError::NeedsTls { .. } => Self::from_source(ErrorKind::Input, error)
-                .hint("`multibeam coverage policy --for webhook` explains how to generate them"),
-            WebhookError::ShortToken => Self::from_source(ErrorKind::Input, error),
-            WebhookError::Bind { .. } => Self::from_source(ErrorKind::Environment, error),
-        }
+        let is_input = !matches!(error, WebhookError::Bind { .. });
+        Self::from_hinted(ErrorKind::input_if(is_input), error)
     }
 }
 
@@ -234,7 +231,7 @@ impl RequestHandler {
             let hint = format!(
                 "an API server of another user needs {TOKEN_ENV}: see `multibeam coverage policy --for webhook`"
             );
-            return Err((StatusCode::FORBIDDEN, format!("{stranger} (hint: {hint})")));
+            return Err((StatusCode::FORBIDDEN, with_hint(stranger, hint)));
         }
         if request.method() != Method::POST {
             return Err(refuse(
@@ -252,8 +249,8 @@ impl RequestHandler {
         let body = match tokio::time::timeout(BODY_TIMEOUT, body).await {
             Ok(Ok(body)) => body.to_bytes(),
             Ok(Err(error)) if error.is::<LengthLimitError>() => {
-                let reason = "the list is too large (hint: the level Metadata is enough)";
-                return Err(refuse(StatusCode::PAYLOAD_TOO_LARGE, reason));
+                let reason = with_hint("the list is too large", "the level Metadata is enough");
+                return Err(refuse(StatusCode::PAYLOAD_TOO_LARGE, &reason));
             }
             _ => return Err(refuse(StatusCode::BAD_REQUEST, "the list did not arrive whole")),
         };

@@ -22,6 +22,7 @@ use multibeam_support::clock::now_as_go_time;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::notice::Notices;
 use multibeam_text::release::upstream_release;
+use multibeam_text::with_hint;
 use tokio::sync::{Mutex, watch};
 
 use super::execute::PluginRun;
@@ -179,8 +180,9 @@ async fn run_on_cluster(
         removal_results.push(run_pods.remove(Duration::ZERO).await.map_err(PluginPodError::from));
     }
     if let Some(error) = removal_results.into_iter().find_map(Result::err) {
-        notices.warn(format_args!(
-            "{error}; objects of the plugins may still be there (hint: `multibeam clean` removes their namespace)"
+        notices.warn(with_hint(
+            format!("{error}; objects of the plugins may still be there"),
+            "`multibeam clean` removes their namespace",
         ));
     }
     // If the release fails, the lock expires by itself.

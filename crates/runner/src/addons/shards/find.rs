@@ -20,7 +20,7 @@ use multibeam_shards::merge::Job;
 use multibeam_shards::{MergeRecord, SHARD_JSON, ShardRecord};
 use multibeam_support::files::read_limited;
 use multibeam_support::notice::Notices;
-use multibeam_text::format_error_chain;
+use multibeam_text::{format_error_chain, with_hint};
 
 use super::command_record::{is_command_record_name, read_command_record};
 use super::cover_profiles::StandaloneProfiles;
@@ -237,7 +237,7 @@ impl Search<'_> {
                 let run = RunDirectory::at(directory);
                 let reason = match own::no_results_reason(&run) {
                     Some(reason @ NoResultsReason::NotStarted(_)) => format!("it {reason}"),
-                    _ => format!("it has no {RUN_JSON} (hint: was its job killed?)"),
+                    _ => with_hint(format!("it has no {RUN_JSON}"), "was its job killed?"),
                 };
                 match own::read_expected_results(directory) {
                     Ok(Some(expected))

@@ -28,8 +28,8 @@ use multibeam_shards::{FORMAT, MergeRecord};
 use multibeam_support::error::Error;
 use multibeam_support::files::{write_creating_dirs, write_error, write_file, write_json};
 use multibeam_support::notice::Notices;
-use multibeam_text::format_error_chain;
 use multibeam_text::shell::quote_word;
+use multibeam_text::{format_error_chain, with_hint, with_hints};
 
 use super::cover_profiles::{COVER_PROFILE_FILE, merge_coverage_profiles};
 use super::find::{MergeInputs, find_merge_inputs};
@@ -237,15 +237,17 @@ fn merge_job_files(
     warnings.extend(unread.map(|error| summary.mark_incomplete(format_error_chain(error))));
     warnings.extend(merge.targets.and_then(|count| summary.check_target_count(count)));
     let hint = if is_told_targets || targets.iter().any(|target| target.parts.is_empty()) {
-        String::new()
+        None
     } else {
-        format!(
-            " (hint: to merge only a part of the run file on purpose, add --targets {})",
+        Some(format!(
+            "to merge only a part of the run file on purpose, add --targets {}",
             targets.len()
-        )
+        ))
     };
     warnings.extend(
-        summary.check_expected_targets(expected_results, &targets).map(|problem| problem + &hint),
+        summary
+            .check_expected_targets(expected_results, &targets)
+            .map(|problem| with_hints(problem, &hint)),
     );
     // An empty id asks for jobs that ran in no pipeline.
     let actual = expected_results.pipeline.as_deref().unwrap_or_default();
@@ -257,9 +259,9 @@ fn merge_job_files(
             describe_pipeline(actual),
             describe_pipeline(&wanted)
         ));
-        warnings.push(format!(
-            "{problem} (hint: to merge them on purpose, add --pipeline {})",
-            quote_word(actual)
+        warnings.push(with_hint(
+            problem,
+            format!("to merge them on purpose, add --pipeline {}", quote_word(actual)),
         ));
     }
     let jobs = targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job));

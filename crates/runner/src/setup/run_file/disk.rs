@@ -7,7 +7,8 @@ use std::path::Path;
 use multibeam_runfile::{
     Code, Diagnostic, MentionedResource, ResourceMention, Severity, SourcePosition,
 };
-use multibeam_support::error::Error;
+use multibeam_text::HintedText;
+
 use multibeam_support::files::{MAX_TEXT, read_limited};
 use multibeam_worker::agent::{Server, check_binary, check_kubeconfig};
 use multibeam_worker::discover::inspect_blocking;
@@ -58,7 +59,7 @@ pub fn check_paths(
     let selected = mentions.iter().filter(|mention| path_checks.covers(&mention.what));
     let errors = selected.filter_map(|mention| {
         let (position, code, error) = check_mention(mention, directory, &mut servers).err()?;
-        Some(diagnostic_from_text(position, Severity::Error, code, &error.to_string()))
+        Some(diagnostic_from_text(position, Severity::Error, code, &error))
     });
     errors.collect()
 }
@@ -69,13 +70,13 @@ fn check_mention<'a>(
     mention: &'a ResourceMention,
     directory: &Path,
     servers: &mut SeenApiServers,
-) -> Result<(), (&'a SourcePosition, Code, Error)> {
+) -> Result<(), (&'a SourcePosition, Code, HintedText)> {
     let ResourceMention { what: kind, place: position, context: context_position } = mention;
     let with_code = |code| move |error| (position, code, error);
     match kind {
-        MentionedResource::Binary { path, .. } => check_binary(&resolve_path(directory, path))
-            .map_err(Error::input)
-            .map_err(with_code(Code::BadSuite)),
+        MentionedResource::Binary { path, .. } => {
+            check_binary(&resolve_path(directory, path)).map_err(with_code(Code::BadSuite))
+        }
         MentionedResource::Digest { path, sha256 } => {
             check_digest(&resolve_path(directory, path), sha256).map_err(with_code(Code::BadSuite))
         }
@@ -95,7 +96,7 @@ fn check_mention<'a>(
             let server =
                 check_kubeconfig(cluster, &path, context.as_deref()).map_err(|mistake| {
                     let position = if mistake.in_context { context_position } else { position };
-                    (position, Code::BadKubeconfig, Error::input(mistake.message))
+                    (position, Code::BadKubeconfig, mistake.message)
                 })?;
             let added = servers.add(server, cluster, context_position.line);
             added.map_err(|error| (context_position, Code::Duplicate, error))
@@ -104,49 +105,54 @@ fn check_mention<'a>(
 }
 
 /// Compares digests. A binary that cannot be read is reported elsewhere.
-fn check_digest(path: &Path, expected: &str) -> Result<(), Error> {
+fn check_digest(path: &Path, expected: &str) -> Result<(), HintedText> {
     match inspect_blocking(path) {
         Ok(actual) if actual.digest != expected => {
             let (path, actual) = (path.display(), actual.digest);
-            Err(Error::input(format!("expected {path} to have this SHA-256, but it has {actual}"))
-                .hint("is one of them from another release?"))
+            Err(HintedText::new(
+                format!("expected {path} to have this SHA-256, but it has {actual}"),
+                "is one of them from another release?",
+            ))
         }
         _ => Ok(()),
     }
 }
 
-fn check_work_dir(path: &Path) -> Result<(), Error> {
+fn check_work_dir(path: &Path) -> Result<(), HintedText> {
     let expected = || format!("expected a directory at {}", path.display());
     match fs::metadata(path) {
         Ok(metadata) if metadata.is_dir() => Ok(()),
-        Ok(_) => Err(Error::input(expected() + ", but that is a file")),
-        Err(error) => Err(Error::input(expected())
-            .caused_by(error)
-            .hint("the suite processes run in this directory")),
+        Ok(_) => Err(HintedText::without_hint(expected() + ", but that is a file")),
+        Err(error) => Err(HintedText::new(
+            format!("{}: {error}", expected()),
+            "the suite processes run in this directory",
+        )),
     }
 }
 
 /// Checks that the file has an `auths` object. The suite creates a pull Secret from the file in every namespace, and
 /// the API server rejects such a Secret without `auths`.
-fn check_docker_config(path: &Path) -> Result<(), Error> {
+fn check_docker_config(path: &Path) -> Result<(), HintedText> {
     let expected =
         || format!("expected a Docker config file with registry credentials at {}", path.display());
-    let text =
-        read_limited(path, MAX_TEXT).map_err(|error| Error::input(expected()).caused_by(error))?;
+    let text = read_limited(path, MAX_TEXT)
+        .map_err(|error| HintedText::without_hint(format!("{}: {error}", expected())))?;
     match serde_json::from_slice::<serde_json::Value>(&text) {
         Ok(config) if config["auths"].is_object() => Ok(()),
-        _ => Err(Error::input(expected() + ", but it has no \"auths\"")),
+        _ => Err(HintedText::without_hint(expected() + ", but it has no \"auths\"")),
     }
 }
 
 /// The results directory may be missing, because it is created, but there must not be a file in its place.
-fn check_results(path: &Path) -> Result<(), Error> {
+fn check_results(path: &Path) -> Result<(), HintedText> {
     let nearest_existing = path.ancestors().find_map(|part| Some((part, fs::metadata(part).ok()?)));
     match nearest_existing {
         Some((part, metadata)) if !metadata.is_dir() => {
             let message = format!("expected a directory or nothing at {}", part.display());
-            Err(Error::input(message + ", but that is a file")
-                .hint("each run gets its own directory in results.dir"))
+            Err(HintedText::new(
+                message + ", but that is a file",
+                "each run gets its own directory in results.dir",
+            ))
         }
         _ => Ok(()),
     }
@@ -160,7 +166,7 @@ struct SeenApiServers(BTreeMap<Server, (String, usize)>);
 impl SeenApiServers {
     /// Adds a cluster's API server. Fails if another cluster has the same server and credentials, because the suite
     /// would then run on it twice at once. Other duplicates are detected when workers read their UIDs.
-    fn add(&mut self, server: Server, cluster: &str, line: usize) -> Result<(), Error> {
+    fn add(&mut self, server: Server, cluster: &str, line: usize) -> Result<(), HintedText> {
         let Some((first, first_line)) = self.0.get(&server) else {
             self.0.insert(server, (cluster.to_owned(), line));
             return Ok(());
@@ -172,7 +178,7 @@ impl SeenApiServers {
         };
         let message =
             format!("{first:?} and {cluster:?} are the same cluster: both are at {server}");
-        Err(Error::input(message).hint(hint))
+        Err(HintedText::new(message, hint))
     }
 }
 

@@ -3,7 +3,7 @@
 use multibeam_runfile::{Code, Diagnostic, Diagnostics, Severity, SourcePosition};
 use multibeam_support::error::{Error, Findings};
 use multibeam_support::notice::{Notice, Notices};
-use multibeam_text::sanitize_line;
+use multibeam_text::{HintedText, sanitize_line};
 
 /// Returns the parsed content of a valid file, and sends its warnings.
 ///
@@ -28,19 +28,17 @@ pub(crate) fn require_valid_with_findings<T>(
     Ok(content)
 }
 
-/// Builds a diagnostic from a text. The first line may end with a hint; the other lines are output of another process.
+/// Builds a diagnostic from a text. Its lines after the first are output of another process.
 pub(crate) fn diagnostic_from_text(
     position: &SourcePosition,
     severity: Severity,
     code: Code,
-    text: &str,
+    text: &HintedText,
 ) -> Diagnostic {
-    let mut lines = text.lines();
-    let first_line = lines.next().unwrap_or_default();
-    let hint = first_line.strip_suffix(')').and_then(|line| line.split_once(" (hint: "));
-    let (message, hint) = hint.map_or((first_line, None), |(message, hint)| (message, Some(hint)));
+    let mut lines = text.text.lines();
+    let message = lines.next().unwrap_or_default();
     let detail = lines.map(sanitize_line).collect();
-    Diagnostic { detail, ..position.finding(severity, code, message, hint) }
+    Diagnostic { detail, ..position.finding(severity, code, message, text.hint.as_deref()) }
 }
 
 #[cfg(test)]
@@ -48,16 +46,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_is_split_into_message_hint_and_detail() {
+    fn a_diagnostic_has_the_hint_of_its_text_whatever_the_text_says() {
         let position = SourcePosition { line: 3, column: 5, length: 1, source: "    x".to_owned() };
-        let split = |text| {
-            let diagnostic = diagnostic_from_text(&position, Severity::Error, Code::BadSuite, text);
-            (diagnostic.message, diagnostic.hint, diagnostic.detail)
-        };
-        let hint = Some("chmod +x it".to_owned());
-        assert_eq!(split("no (hint: chmod +x it)"), ("no".to_owned(), hint, vec![]));
-        let (message, hint, detail) = split("it said (hint: a):\none\n\ttwo");
-        assert_eq!((message.as_str(), hint), ("it said (hint: a):", None));
-        assert_eq!(detail, ["one", "  two"]);
+        let text = HintedText::new("it said (hint: a)\none\n\ttwo", "chmod +x it");
+        let diagnostic = diagnostic_from_text(&position, Severity::Error, Code::BadSuite, &text);
+        assert_eq!(diagnostic.message, "it said (hint: a)");
+        assert_eq!(diagnostic.hint.as_deref(), Some("chmod +x it"));
+        assert_eq!(diagnostic.detail, ["one", "  two"]);
     }
 }

@@ -11,6 +11,7 @@ use multibeam_runfile::{
 use multibeam_support::error::Findings;
 use multibeam_text::shell::flag_with_value;
 use multibeam_text::version::ClusterVersion;
+use multibeam_text::{with_hint, with_hints};
 
 /// The run that the flags describe.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -134,8 +135,12 @@ impl RunFromFlags {
         } else {
             "to share the specs, write a run file with --save, and list the clusters in one target"
         };
-        Some(format!(
-            "{first} and {second} are separate targets and each runs all specs, because their builds differ: {first_version} and {second_version} (hint: {hint})"
+        Some(with_hint(
+            format!(
+                "{first} and {second} are separate targets and each runs all specs, because their builds differ: \
+                 {first_version} and {second_version}"
+            ),
+            hint,
         ))
     }
 
@@ -295,7 +300,7 @@ impl GeneratedFile {
         let mut messages = Vec::from_iter(diagnostics.items.iter().map(|item| {
             let line = self.lines.get(item.line - 1).filter(|line| !line.flag.is_empty());
             let flag = line.map(|line| format!("{}: ", line.flag)).unwrap_or_default();
-            let hint = item.hint.as_ref().map(|hint| format!(" (hint: {hint})"));
+
             // Replace the run file key at the start of the message with the flag. Quote the offending text, because
             // there is no line to underline.
             let key_and_text = item
@@ -309,7 +314,7 @@ impl GeneratedFile {
                 Code::BadPattern | Code::BadLabelFilter => format!(", at `{marked}`"),
                 _ => String::new(),
             };
-            let first_line = format!("{flag}{message}{excerpt}{}", hint.unwrap_or_default());
+            let first_line = with_hints(format!("{flag}{message}{excerpt}"), &item.hint);
             (item.severity, [&[first_line], &*item.detail].concat().join("\n"))
         }));
         messages.dedup();

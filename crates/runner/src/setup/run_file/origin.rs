@@ -6,6 +6,7 @@ use multibeam_runfile::{
 };
 use multibeam_support::error::{Error, Findings};
 use multibeam_support::notice::{Notice, Notices};
+use multibeam_text::HintedText;
 
 use super::findings::diagnostic_from_text;
 use super::load::LoadedRunFile;
@@ -20,7 +21,7 @@ pub enum RunOrigin<'a> {
 }
 
 /// A finding, and its position in the run file if there is one.
-type Finding<'a> = (Option<&'a SourcePosition>, String);
+type Finding<'a> = (Option<&'a SourcePosition>, HintedText);
 
 impl<'a> RunOrigin<'a> {
     /// The position of a cluster's kubeconfig.
@@ -89,8 +90,12 @@ impl<'a> RunOrigin<'a> {
                 Some(position) => {
                     with_position.push(diagnostic_from_text(position, severity, code, &text))
                 }
-                None if without_position.iter().any(|(_, existing)| *existing == text) => {}
-                None => without_position.push((severity, text)),
+                None => {
+                    let finding = (severity, text.to_string());
+                    if !without_position.contains(&finding) {
+                        without_position.push(finding);
+                    }
+                }
             }
         }
         let in_file = match self {

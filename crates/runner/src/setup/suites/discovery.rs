@@ -11,7 +11,7 @@ use multibeam_runfile::{Code, SourcePosition};
 use multibeam_support::cache;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::notice::Notices;
-use multibeam_text::{count, sanitize_line};
+use multibeam_text::{HintedText, count, sanitize_line};
 use multibeam_worker::agent::{UnusableSuite, discover_suite, has_no_specs};
 use multibeam_worker::discover::Discovery;
 use multibeam_worker::suite::process::GuardProgram;
@@ -86,16 +86,13 @@ pub async fn discover_all(
         match result {
             Ok(discovery) => discoveries.push(discovery),
             Err(error) if error.selects_nothing && !filter_flags.is_empty() => {
-                errors.push((None, format!("{}: {}", filter_flags.join(" "), error.message)));
+                errors.push((None, error.message.after(format!("{}: ", filter_flags.join(" ")))));
             }
-            Err(UnusableSuite { message: error, .. }) => {
-                let hint = match run.pods {
-                    Some(_) => {
-                        "; this command does not use pods, so it needs suite.release or suite.binary"
-                    }
-                    None => "",
-                };
-                errors.push(finding_about(run, targets, origin, &format!("{error}{hint}")));
+            Err(UnusableSuite { mut message, .. }) => {
+                if run.pods.is_some() {
+                    message.text += "; this command does not use pods, so it needs suite.release or suite.binary";
+                }
+                errors.push(finding_about(run, targets, origin, message));
             }
         }
     }
@@ -118,7 +115,7 @@ pub async fn discover_catalogs(
     let discovered = discover_all(run, &suites, seed, origin, notices).await?;
     let refusals = suites.iter().zip(&discovered).filter_map(|((suite, targets), discovery)| {
         let reason = discovery.catalog.check_disruptive_specs(run.disruptive_specs, suite).err()?;
-        Some(finding_about(run, targets, origin, &reason))
+        Some(finding_about(run, targets, origin, reason))
     });
     origin.fail_if_any(Code::WholeSuite, refusals)?;
     let targets = suites.into_iter().map(|(_, targets)| targets);
@@ -136,11 +133,11 @@ pub(super) fn finding_about<'a>(
     run: &RunSpec,
     targets: &[usize],
     origin: RunOrigin<'a>,
-    message: &str,
-) -> (Option<&'a SourcePosition>, String) {
+    message: HintedText,
+) -> (Option<&'a SourcePosition>, HintedText) {
     let names = Vec::from_iter(targets.iter().map(|index| run.targets[*index].name.as_str()));
     let position = names.first().and_then(|first| origin.suite_position(first));
-    (position, format!("{}: {message}", describe_targets(&names)))
+    (position, message.after(format!("{}: ", describe_targets(&names))))
 }
 
 fn display_name(suite: &SuiteSpec) -> String {

@@ -12,7 +12,7 @@ use multibeam_runs::certification::required_test_lists;
 use multibeam_support::cache;
 use multibeam_support::files::write_creating_dirs;
 use multibeam_support::notice::Notices;
-use multibeam_text::count;
+use multibeam_text::{count, with_hint};
 
 use super::query::query_suite;
 
@@ -47,8 +47,11 @@ pub(super) async fn cache_required_tests(
         _ if cached.as_ref() == Some(&list) => None,
         missing @ 1.. => {
             let (tests, path) = (count(missing, "test"), path.display());
-            notices.warn(format_args!(
-                "this suite of {release} lacks {tests} of the list that an earlier one had, which still counts (hint: if that was a vendor's build, delete {path})"
+            notices.warn(with_hint(
+                format!(
+                    "this suite of {release} lacks {tests} of the list that an earlier one had, which still counts"
+                ),
+                format!("if that was a vendor's build, delete {path}"),
             ));
             None
         }

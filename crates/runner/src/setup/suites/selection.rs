@@ -378,7 +378,7 @@ fn parse_suite(text: &str) -> Result<SuiteChoice, Error> {
     // The suite runs in its binary's directory, so the path must be absolute.
     let path = std::path::absolute(text)
         .map_err(|error| Error::input("--suite names no file or release").caused_by(error))?;
-    check_binary(&path).map_err(Error::input)?;
+    check_binary(&path).map_err(|text| Error::from_text(ErrorKind::Input, text))?;
     Ok(SuiteChoice::Binary(path.to_string_lossy().into_owned()))
 }
 

@@ -40,10 +40,10 @@ pub async fn reject_unfiltered_targets(
         };
         if is_published {
             if !target.suite.skip.iter().any(|pattern| pattern.contains("Disruptive")) {
-                let reason = format!(
-                    "it selects [Disruptive] specs outside of conformance, which can damage a cluster, and {objection}"
+                let reason = objection.after(
+                    "it selects [Disruptive] specs outside of conformance, which can damage a cluster, and ",
                 );
-                refusals.push(finding_about(run, &[index], origin, &reason));
+                refusals.push(finding_about(run, &[index], origin, reason));
             }
         } else if reads_suites && run.pods.is_none() {
             let mut alone = file.clone();

@@ -24,7 +24,7 @@ use multibeam_probe::{
     newest_agnhost_image,
 };
 use multibeam_rt::clock::wall_ns;
-use multibeam_text::count;
+use multibeam_text::{count, with_hint};
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
@@ -298,7 +298,7 @@ impl ProbeJob {
             // warning.
             let (headline, specs, advice) = (fault.headline(), &fault.specs, &fault.advice);
             self.notices
-                .warn(format!("probe of {cluster}: {headline}, so {specs} (hint: {advice})"))
+                .warn(with_hint(format!("probe of {cluster}: {headline}, so {specs}"), advice))
                 .await;
         }
         if let Some(finding) = health_finding(&result) {
@@ -400,5 +400,5 @@ pub(in crate::agent) async fn warn_of_unmet_requirement(
         (&requirement.fault_description, &unmet.proof, &requirement.advice);
     let finding =
         if proof.starts_with(fault) { proof.clone() } else { format!("{fault} ({proof})") };
-    notices.warn(format!("probe of {cluster}: {finding}{consequence} (hint: {advice})")).await;
+    notices.warn(with_hint(format!("probe of {cluster}: {finding}{consequence}"), advice)).await;
 }

@@ -136,6 +136,17 @@ fn slow_reporting_nodes_see_specs_that_do_not_run_and_can_fail_for_them() {
 }
 
 #[test]
+fn a_reporting_node_that_fails_for_an_unselected_spec_is_a_suite_node_in_every_output() {
+    let (project, output) = run("pending-fails", &format!("{ENGINE} --skip=left.out"));
+    let _ = output.expect(1);
+    let summary = project.run(["results"]).expect(0).stdout;
+    for text in [summary, project.results().read("index.html")] {
+        assert!(text.contains("1 suite node failed"), "{text}");
+        assert!(!text.contains("suite process failed"), "{text}");
+    }
+}
+
+#[test]
 fn slow_timings_of_a_suite_that_has_changed_lose_no_spec() {
     let project = project(suites::KUBERNETES);
     for (seed, quirk) in ["long", "long", "long-regrouped", "long"].into_iter().enumerate() {
