@@ -321,3 +321,6 @@ pub fn describe_failed_specs(specs: &[&str]) -> String {
     let more = if specs.len() > MAX_SPECS_IN_MESSAGE { ", …" } else { "" };
     format!("{}: {}{more}", count(specs.len(), "failed spec"), names.join(", "))
 }
+
+#[cfg(test)]
+mod tests;

@@ -78,25 +78,27 @@ fn slow_a_killed_run_is_inconclusive_until_it_is_resumed() {
     suite.output(GATE, 0);
 }
 
+/// The rules that need only the files of each night.
 #[test]
-fn slow_losing_most_specs_fails_the_gate_at_once() {
-    for (letters, status, text) in
-        [("PPf", 1, "filtered out"), ("PP-", 1, "removed with most"), ("P--P", 0, "iptables")]
-    {
-        let suite =
-            history(&[NightlyRun::from_letters(&["P"]), NightlyRun::from_letters(&[letters])]);
+fn the_gate_judges_lost_specs_build_numbers_and_removed_cells() {
+    let night = NightlyRun::from_letters;
+    let of_build = |build, letters| NightlyRun { build: Some(build), ..night(&[letters]) };
+    let failing_builds = [101, 102, 103].map(|build| of_build(build, "FP")).to_vec();
+    let fixed_build = [failing_builds.clone(), vec![of_build(104, "P")]].concat();
+    for (nights, status, text) in [
+        (vec![night(&["P"]), night(&["PPf"])], 1, "filtered out"),
+        (vec![night(&["P"]), night(&["PP-"])], 1, "removed with most"),
+        (vec![night(&["P"]), night(&["P--P"])], 0, "iptables"),
+        (failing_builds, 1, "dev.103"),
+        (fixed_build, 0, "iptables"),
+        (vec![night(&["P", "F"]), night(&["P"])], 0, "retired"),
+    ] {
+        let suite = GeneratedSuite::new(&[]);
+        for (number, night) in nights.iter().enumerate() {
+            night.write(&suite, number);
+        }
         assert_gate(&suite, status, text);
     }
-}
-
-#[test]
-fn slow_a_spec_with_a_build_number_stays_the_same_spec() {
-    let night =
-        |build, letters| NightlyRun { build: Some(build), ..NightlyRun::from_letters(&[letters]) };
-    let suite = history(&[101, 102, 103].map(|build| night(build, "FP")));
-    assert_gate(&suite, 1, "dev.103");
-    night(104, "P").run(&suite);
-    suite.output(GATE, 0);
 }
 
 #[test]
@@ -107,15 +109,6 @@ fn slow_a_known_failure_does_not_excuse_the_rest_of_its_container() {
         assert_eq!(night.run(&suite), Some(status));
         assert_gate(&suite, status as usize, "upgrade mike");
     }
-}
-
-#[test]
-fn slow_a_cell_that_was_removed_from_the_run_file_is_retired() {
-    assert_gate(
-        &history(&[NightlyRun::from_letters(&["P", "F"]), NightlyRun::from_letters(&["P"])]),
-        0,
-        "retired",
-    );
 }
 
 #[test]

@@ -6,16 +6,6 @@ use super::{RUN, assert_contains, tally, triage};
 use crate::support::generated::{GeneratedSuite, it, marked, ordered};
 
 #[test]
-fn a_note_with_a_whole_name_covers_no_other_spec() {
-    let suite = GeneratedSuite::new(&[
-        it("[sig-shop] keeps an item [Conformance]", &["pass"]),
-        it("[sig-shop] keeps an item after a restart [Conformance]", &["fail"]),
-    ]);
-    suite.scratch.write("notes", "known [sig-shop] keeps an item [Conformance]");
-    assert_contains(&suite.output(&format!("{RUN} --notes notes"), 1), "Known failures that pass");
-}
-
-#[test]
 fn a_note_may_have_labels_and_an_unmatched_note_is_reported() {
     let suite = GeneratedSuite::new(&[marked("Label=post", it("sends a letter", &["fail"]))]);
     suite.scratch.write("notes", "known sends a letter [post]\nknown sends a fax\n");
@@ -23,18 +13,6 @@ fn a_note_may_have_labels_and_an_unmatched_note_is_reported() {
     let unmatched = &triage(&suite.results())["notes"]["unmatched"];
     assert_eq!(json!([unmatched[0]["line"], unmatched[1]]), json!([2, null]));
     assert_contains(&suite.output("logs --spec 'sends a letter [post]'", 0), "node 1 fails");
-}
-
-#[test]
-fn slow_a_note_tells_specs_apart_by_their_labels() {
-    let suite = GeneratedSuite::new(
-        &["Label=red", "Label=blue"].map(|label| marked(label, it("dries", &["fail"]))),
-    );
-    for (notes, status) in [("known dries [red]", 1), ("known dries [red]\nknown dries [blue]", 0)]
-    {
-        suite.scratch.write("notes", notes);
-        suite.output(&format!("{RUN} --notes notes"), status);
-    }
 }
 
 #[test]

@@ -26,11 +26,6 @@ fn slow_known_failures_are_shown_and_do_not_fail_the_job() {
     }
     output(&scratch, "merge results --results merged", 1);
 
-    scratch.write("notes", "known target=other States fails");
-    assert_contains(
-        &output(&scratch, "run -f run.yaml --notes notes", 1),
-        "1 failed spec is not a known failure",
-    );
     scratch.write("notes", "known target=t States fails");
     output(&scratch, "run -f run.yaml --notes notes --repeat 2", 0);
     output(&scratch, "run -f run.yaml --notes missing", 3);
