@@ -134,6 +134,21 @@ test('pages in files', async (t) => {
     });
   }
 
+  await t.test('a search that hides the target of the last link outlasts a reload and a link to another tab', async () => {
+    await open('coverage');
+    const operation = page.locator('.map a').nth(300);
+    const row = page.locator(await operation.getAttribute('href'));
+    await operation.dispatchEvent('click');
+    await isOnScreen(row);
+    await page.getByRole('searchbox').fill('parcel');
+    await page.reload();
+    await operation.evaluate((link) => link.addEventListener('click', (event) => event.preventDefault()));
+    await operation.dispatchEvent('click', { ctrlKey: true });
+    await page.evaluate(() => new Promise((resolve) => { setTimeout(resolve); }));
+    assert.equal(await page.getByRole('searchbox').inputValue(), 'parcel');
+    assert.ok(await row.isHidden());
+  });
+
   await t.test('the filter and the order of the grid are in its address', async () => {
     await open('grid');
     await tabTo(page, page.getByRole('searchbox').first());

@@ -16,11 +16,13 @@ use crate::store::StoreError;
 pub enum LedgerError {
     /// The storage failed. The ledger has stopped.
     #[error(transparent)]
-    #[message("{_0}")]
+    #[message("{}", _0.message())]
+    #[optional_hint(_0.hint())]
     Store(#[from] StoreError),
     /// The node cannot continue. The ledger has stopped.
     #[error(transparent)]
-    #[message("{_0}")]
+    #[message("{}", _0.message())]
+    #[optional_hint(_0.hint())]
     Node(#[from] NodeError),
     /// An entry of the log cannot be read.
     #[message("cannot read entry {index} of the ledger's log")]
@@ -58,10 +60,10 @@ pub enum LedgerError {
     /// This node is not the leader, so the outcome of a proposal is unknown. It is safe to ask again.
     #[message(
         "this aggregator is not the leader{}",
-        leader.as_ref().map_or_else(
-        || ", and no leader is known".to_owned(),
-        |leader| format!(", {} is", leader.address),
-    )
+        match leader {
+            Some(leader) => format!(", {} is", leader.address),
+            None => ", and no leader is known".to_owned(),
+        }
     )]
     NotLeader {
         /// The leader, as far as this node knows.
@@ -77,7 +79,8 @@ pub enum LedgerError {
     Short,
     /// A change of members was refused.
     #[error(transparent)]
-    #[message("{_0}")]
+    #[message("{}", _0.message())]
+    #[optional_hint(_0.hint())]
     Members(#[from] MemberRefusal),
     /// The ledger has stopped: after a failure of its storage, or because it was shut down. Whether commands
     /// in progress took effect is known after the next start.

@@ -32,12 +32,14 @@ pub(crate) mod suggest;
 mod web;
 mod worker;
 
+use clap::error::{ContextKind, ContextValue};
+use clap::{Parser, Subcommand, ValueEnum};
+use multibeam_text::format_hint;
+
 pub use aggregator::{
     AggregatorArgs, AggregatorCommand, AggregatorServeArgs, GroupLocation, MemberArg, RunningGroup,
 };
 pub use bundle::BundleArgs;
-use clap::error::{ContextKind, ContextValue};
-use clap::{Parser, Subcommand, ValueEnum};
 pub use clean::CleanArgs;
 pub use clusters::ClusterArgs;
 pub use compare::{CompareArgs, ExportArgs, ExportFormat};
@@ -63,7 +65,6 @@ pub use images::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, Im
 pub use location::{RunLocation, TlsArgs};
 pub use merge::{MergeArgs, ShardArgs};
 pub use mode::ModeArg;
-use multibeam_text::format_hint;
 pub use pki::{PkiArgs, PkiCommand, RoleArg};
 pub use plugins::PluginArgs;
 pub use pods::PodArgs;

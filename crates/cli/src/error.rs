@@ -1,6 +1,5 @@
 //! The exit statuses ([`Exit`]) and errors ([`CliError`]) of commands.
 
-use multibeam_model::judgement::Judgement;
 use std::error::Error;
 use std::process::ExitCode;
 use std::{fmt, io};
@@ -8,6 +7,7 @@ use std::{fmt, io};
 use multibeam_conformance::input::InputError;
 use multibeam_coverage::StoreError;
 use multibeam_images::ImageError;
+use multibeam_model::judgement::Judgement;
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::ReadError;
 use multibeam_run_format::ExportError;

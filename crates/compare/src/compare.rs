@@ -6,13 +6,13 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use multibeam_reader::Run;
 use multibeam_reader::message::Likeness;
 use multibeam_run_format::cause::Cause;
 use multibeam_run_format::summary::SpecResultCounts;
 use multibeam_text::Hinted;
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::Serialize;
 
 use crate::explain::Explanation;

@@ -3,12 +3,13 @@
 
 use std::collections::BTreeSet;
 
+use multibeam_text::{Hinted, decode};
+
 use crate::go;
 use crate::yaml::{
     self, MERGE_KEY, Node, Value, YamlError, fits_only_u64, is_boolean, is_non_finite, is_null,
     is_number,
 };
-use multibeam_text::{Hinted, decode};
 
 /// The required fields.
 pub const REQUIRED_FIELDS: [&str; 8] = [

@@ -28,8 +28,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use forecast::Forecasts;
-use measurements::SpecDurationCollector;
 use multibeam_forecast::Environment;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::cleanup::CleanupLines;
@@ -46,18 +44,20 @@ use multibeam_model::{
 };
 use multibeam_sched::{Input, RecoveredRun, Scheduler, SchedulerConfig, SchedulerTarget};
 use multibeam_text::version::ClusterVersion;
-use silent_workers::SilentWorkers;
-use skips::DeferredResults;
-use spans::Spans;
-use suite::SuiteDigests;
 use tokio::sync::broadcast;
-use unconfirmed_losses::UnconfirmedAttempts;
 
 use crate::catalog::ReceivedCatalog;
 use crate::effects::Effect;
 use crate::effects::EffectSender;
 use crate::expected_durations::ExpectedDurations;
 use crate::plan::{assumed_loads, forecast_scenario};
+use forecast::Forecasts;
+use measurements::SpecDurationCollector;
+use silent_workers::SilentWorkers;
+use skips::DeferredResults;
+use spans::Spans;
+use suite::SuiteDigests;
+use unconfirmed_losses::UnconfirmedAttempts;
 
 pub(crate) use forecast::Forecast;
 use identities::ClusterIdentities;

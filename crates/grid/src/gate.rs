@@ -1,12 +1,12 @@
 //! The reasons why `multibeam grid --gate`, which passes or fails a CI job based on the test history, does not pass.
 //! Every output format shows them.
 
-use multibeam_model::judgement::Evidence;
-use multibeam_reader::test::title;
-use multibeam_text::with_hint;
 use std::fmt;
 
+use multibeam_model::judgement::Evidence;
 use multibeam_reader::recorded::MatrixScope;
+use multibeam_reader::test::title;
+use multibeam_text::with_hint;
 use serde::Serialize;
 
 use crate::grid::Grid;

@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_html::{precise_duration, short_duration};
+use multibeam_model::cleanup;
 use multibeam_model::event::{Event, EventKind, Phase};
 use multibeam_model::ids::{ClusterId, GroupId, SessionId, TargetId};
 use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
 use multibeam_model::status::{QueueReason, RunStatus, UnresponsivePeriod};
 use multibeam_model::time::Timestamp;
 use multibeam_run_format::summary::{Interruption, TargetSummary};
+use multibeam_text::Role;
 use multibeam_text::{count, without_colours};
 
 use crate::time::elapsed_between;
-use multibeam_text::Role;
 
 /// The line limit for a failure message.
 const MESSAGE_LINES: usize = 12;
@@ -351,8 +352,12 @@ impl Note {
 }
 
 /// The note for a clean-up, with a line for each object that was or could not be removed.
-fn cleanup_note(subject: &str, lines: &[String], not_removed: u32) -> Note {
-    let (removed, failed) = lines.split_at(lines.len().saturating_sub(not_removed as usize));
+fn cleanup_note(subject: &str, lines: &[String], not_removed: Option<u32>) -> Note {
+    let failures = match not_removed {
+        Some(failures) => failures as usize,
+        None => cleanup::stored::count_failures(lines),
+    };
+    let (removed, failed) = lines.split_at(lines.len().saturating_sub(failures));
     if failed.is_empty() {
         let objects = count(removed.len(), "object");
         let text = format!("removed {objects} that lost specs left behind");

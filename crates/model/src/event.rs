@@ -299,9 +299,9 @@ pub enum EventKind {
         cluster: ClusterId,
         /// One line per object. Those of failures come last.
         removed: Vec<String>,
-        /// How many of the lines are those of failures.
-        #[serde(default)]
-        not_removed: u32,
+        /// How many of the lines are those of failures. Version 0.9 does not say.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        not_removed: Option<u32>,
     },
     /// The run is being cancelled.
     Cancelling {

@@ -1,11 +1,6 @@
 //! Fetches a run's result files over gRPC from the aggregator, the service that generates them from the ledger (the
 //! run's database).
 
-use multibeam_reader::ReadError;
-use multibeam_reader::own::TargetReport;
-use multibeam_run_format::TargetJson;
-use multibeam_run_format::layout::REPORT_JSON;
-use multibeam_text::Hinted;
 use std::fs;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
@@ -18,13 +13,18 @@ use multibeam_model::SpecState;
 use multibeam_model::run::RunSpec;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{Chunk, FetchRequest};
+use multibeam_reader::ReadError;
+use multibeam_reader::own::TargetReport;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_run_dir::{Activity, Phase, RunDirOwner};
+use multibeam_run_format::TargetJson;
+use multibeam_run_format::layout::REPORT_JSON;
 use multibeam_run_format::layout::{E2E_LOG, MATRIX_JUNIT, RUN_JSON, SPEC_JSON, TARGET_FILES};
 use multibeam_run_format::run_json::{RunJson, RunJsonError};
 use multibeam_run_format::triage::UncheckedSkips;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::files::WriteError;
+use multibeam_text::Hinted;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 use tonic::{Code, Status};

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::StatusRequest;
-use multibeam_reader::own::{determine_run_state, summarize_without_results};
+use multibeam_reader::own::{determine_run_state, read_triage, summarize_without_results};
 use multibeam_reader::{OwnRun, RunResults};
 use multibeam_run_dir::{
     Activity, FinishingStep, Phase, RunDirOwner, other_active_host, other_writing_host,
@@ -155,6 +155,8 @@ pub async fn generate_into(
     directory: &Path,
     notices: &Notices,
 ) -> Result<OwnRun, Error> {
+    // Its damage must not look like a failure to write the copy.
+    read_triage(run.path())?;
     let ledger = OfflineLedger::wait_and_open(run, notices).await?;
     let summary = ledger.write_to(directory).await;
     ledger.close().await;

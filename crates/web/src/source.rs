@@ -1,31 +1,27 @@
 //! The web UI's data source: the runs in a results directory or on a coordinator.
 
-use multibeam_reader::Run;
-use multibeam_reader::own::determine_run_state;
-use multibeam_run_format::summary::RunState;
-use multibeam_runs::past;
-
 use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FetchRequest, FollowRequest, FollowResponse};
 use multibeam_reader::OwnRun;
+use multibeam_reader::Run;
+use multibeam_reader::own::determine_run_state;
 use multibeam_rt::endpoints::Endpoints;
-
 use multibeam_run_format::layout::{
     HTML_REPORT, RunDirectory, TARGET_FILES, is_single_path_component,
 };
+use multibeam_run_format::summary::RunState;
 use multibeam_run_format::summary::Summary;
 use multibeam_runs::access::{RunAccess, still_starting_error};
-
 use multibeam_runs::fetch::fetch_summary;
 use multibeam_runs::grpc::connect;
 use multibeam_runs::grpc::served::RunClient;
 use multibeam_runs::list::{RunListEntry, list_remote_run_summaries, list_run_summaries};
 use multibeam_runs::log::{SpecLogFilter, rebuild_log_from_files};
-use multibeam_runs::paste::RunAt;
-
 use multibeam_runs::open::{Depth, fetch_into, generate_into, open_run, with_resume_command};
+use multibeam_runs::past;
+use multibeam_runs::paste::RunAt;
 use multibeam_runs::stored::OfflineLedger;
 use multibeam_runs::{files as run_files, page};
 use multibeam_support::cache;

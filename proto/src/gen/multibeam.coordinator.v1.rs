@@ -407,8 +407,8 @@ pub struct CleanedUp {
     #[prost(string, repeated, tag = "3")]
     pub removed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// How many of the lines are those of failures.
-    #[prost(uint32, tag = "4")]
-    pub not_removed: u32,
+    #[prost(uint32, optional, tag = "4")]
+    pub not_removed: ::core::option::Option<u32>,
 }
 /// The state of all processes of this worker, sent once per epoch, after the welcome. It includes all earlier
 /// updates; only later ones are new.

@@ -24,7 +24,7 @@ fn an_added_audit_log_can_be_queried() {
     let coverage = |args: &[&str]| run(multibeam(dir).arg("coverage").args(args));
     let (status, _, stderr) = coverage(&["summary"]);
     assert_eq!(status, 3);
-    assert!(stderr.contains("results/coverage.db does not exist (hint: "), "{stderr}");
+    assert!(stderr.contains("results/coverage.db does not exist\n  (hint: "), "{stderr}");
 
     let pods = "/api/v1/namespaces/a/pods";
     let log = format!("{}noise\n{}", event(1, "create", pods), event(2, "get", "/healthz"));

@@ -52,7 +52,7 @@ impl CoordinatorService {
                 "ends when the ledger is back",
                 "if another coordinator takes over first, cancel it again",
             );
-            (HubMessage::CancelUnrecorded { run, record }, outcome.to_owned())
+            (HubMessage::CancelUnrecorded { run, record }, outcome)
         } else {
             let outcome =
                 with_hint("stays open", format!("`multibeam run --resume {run}` continues it"));

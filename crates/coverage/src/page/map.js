@@ -29,14 +29,14 @@
     const part = target.closest('button')?.parentElement;
     if (part) open(part.matches('.open') ? above(part) : part);
     // Marks the entry of the history that Back returns to. Some browsers refuse this for files.
-    else try { history.replaceState('map', ''); } catch { /* Escape works without it */ }
+    else try { history.replaceState({ ...history.state, isAtMap: true }, ''); } catch { /* Escape works without it */ }
   });
   const returnToMap = () => {
     stop?.focus({ preventScroll: true, focusVisible: true });
     stop?.scrollIntoView({ block: 'center' });
   };
   // The browser restores its own position after this event.
-  window.addEventListener('popstate', ({ state }) => { if (state === 'map') setTimeout(returnToMap); });
+  window.addEventListener('popstate', ({ state }) => { if (state?.isAtMap) setTimeout(returnToMap); });
   document.getElementById('operations-table').addEventListener('keydown', ({ key }) => { if (key === 'Escape') returnToMap(); });
   map.addEventListener('keydown', (event) => {
     const { target, key } = event;

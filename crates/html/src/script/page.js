@@ -19,8 +19,6 @@
   // The rule of `matches_search` in filter.rs.
   const matches = (query, words, text) => text.includes(query) ||
     words.every((word) => (/^-[^-]/.test(word) ? !text.includes(word.slice(1)) : text.includes(word)));
-  // The addresses at which the user has searched. Back returns to such a search, even if it hides the link's target.
-  const searchedAt = new Set();
   const filters = Array.from(document.querySelectorAll('.filter'), (filter) => {
     const [input, output] = filter.querySelectorAll('input,output');
     const rows = Array.from(document.querySelectorAll(filter.dataset.rows));
@@ -43,7 +41,10 @@
       // Some browsers refuse this for files.
       try { history.replaceState(history.state, '', address); } catch { /* the filter works without it */ }
     };
-    input.addEventListener('input', () => { apply(); searchedAt.add(location.href); });
+    input.addEventListener('input', () => {
+      apply();
+      if (!history.state?.hasSearched) history.replaceState({ ...history.state, hasSearched: true }, '');
+    });
     const restore = () => {
       const query = new URL(location.href).searchParams.get(input.id) ?? '';
       if (query === input.value) return;
@@ -66,12 +67,16 @@
     target.scrollIntoView();
     target.focus({ preventScroll: true });
   };
-  window.addEventListener('hashchange', () => { if (!searchedAt.has(location.href)) reveal(location.hash); });
-  document.addEventListener('click', ({ target }) => {
+  // Back and a reload return to the user's search, even if it hides the target of the link that came before it.
+  const revealUnlessSearched = () => { if (!history.state?.hasSearched) reveal(location.hash); };
+  window.addEventListener('hashchange', revealUnlessSearched);
+  document.addEventListener('click', ({ target, ctrlKey, metaKey, shiftKey }) => {
     if (target.matches('.copy')) copy(target);
+    // The link opens in another tab or window.
+    if (ctrlKey || metaKey || shiftKey) return;
     const link = target.closest('a')?.getAttribute('href');
     // This waits for the browser, so that the entry that Back returns to keeps its search.
     if (link?.startsWith('#')) setTimeout(() => reveal(link));
   });
-  reveal(location.hash);
+  revealUnlessSearched();
 }

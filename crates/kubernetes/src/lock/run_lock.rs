@@ -51,7 +51,8 @@ pub enum LockError {
     },
     /// The Lease cannot be read or written.
     #[error(transparent)]
-    #[message("{_0}")]
+    #[message("{}", _0.message())]
+    #[optional_hint(_0.hint())]
     Cluster(#[from] ClusterError),
 }
 

@@ -15,6 +15,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use jiff::Timestamp;
+
 use journal_pod::JournalPods;
 pub use logs::JOURNAL_FILE;
 use multibeam_model::secrets::INHERITED_SECRETS;

@@ -43,7 +43,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub enum PodError {
     /// The API server is unreachable, or rejects a request.
     #[error(transparent)]
-    #[message("{_0}")]
+    #[message("{}", _0.message())]
+    #[optional_hint(_0.hint())]
     Cluster(#[from] ClusterError),
     /// The namespace that the user named is not ready for workers.
     #[message(
@@ -68,7 +69,8 @@ pub enum PodError {
     },
     /// The worker binary cannot be read.
     #[error(transparent)]
-    #[message("{_0}")]
+    #[message("{}", _0.message())]
+    #[optional_hint(_0.hint())]
     Program(#[from] WorkerBinaryError),
     /// The worker binary does not run in the pod.
     #[message("cluster `{cluster}`: cannot start multibeam in the image {image}: {why}")]

@@ -21,6 +21,8 @@ fn a_failed_clean_up_gives_a_persistent_note() {
     let (lasting, text, _) = note_for(&[], &["no answer"]);
     let expected = "could not remove everything that lost specs left behind";
     assert_eq!((lasting, &*text), (true, expected));
+    let of_version_0_9 = cleanup_note("a", &["could not clean up: no answer".to_owned()], None);
+    assert_eq!(of_version_0_9.text, expected);
 }
 
 #[test]

@@ -74,7 +74,6 @@ fn add_to_store(
                     "it has sent no audit event of this run",
                     "`multibeam coverage policy --for webhook`",
                 )
-                .to_owned()
             }
             (Ok(_), _) => format!("{} has no new request of this run", log.paths[0].display()),
             (Err(error @ StoreError::Read { .. }), _) => {

@@ -7,11 +7,13 @@ use multibeam_ginkgo::argv::ArgvError;
 use multibeam_ginkgo::catalog::CatalogError;
 use multibeam_ginkgo::dryrun::DryRunError;
 use multibeam_ginkgo::probe::ProbeError;
+use multibeam_ginkgo::protocol::UnknownProtocol;
 use multibeam_ginkgo::version::Version;
 use multibeam_text::Hinted;
 use thiserror::Error;
 
 use crate::guard::wire::Exit;
+use crate::suite::crash_output::replaced_transport_message;
 use crate::suite::process::SpawnError;
 
 /// Why a suite cannot be run.
@@ -145,7 +147,8 @@ pub enum DiscoverError {
         suite: PathBuf,
     },
     /// The probe failed: the start of the suite that lists its specs through Ginkgo's parallel protocol.
-    #[message("the probe of {} failed ({exit}){output}", suite.display())]
+    #[message("the probe of {} failed ({exit}){output}: {}", suite.display(), source.message())]
+    #[optional_hint(source.hint())]
     Probe {
         /// Path of the suite.
         suite: PathBuf,
@@ -165,6 +168,23 @@ pub enum DiscoverError {
     #[message("the suite's arguments cannot be used: {}", _0.message())]
     #[optional_hint(_0.hint())]
     Arguments(#[from] ArgvError),
+    /// The suite's Ginkgo is too new.
+    #[message("cannot run {}: {}", suite.display(), source.message())]
+    #[optional_hint(source.hint())]
+    UnknownProtocol {
+        /// Path of the suite.
+        suite: PathBuf,
+        /// What was not understood.
+        #[source]
+        source: UnknownProtocol,
+    },
+    /// The suite's messages never arrive.
+    #[message("cannot run {}: its process {}", suite.display(), replaced_transport_message().text)]
+    #[optional_hint(replaced_transport_message().hint)]
+    ReplacedTransport {
+        /// Path of the suite.
+        suite: PathBuf,
+    },
     /// The suite hangs.
     #[message("{} took longer than {seconds} s to {what} and was killed{output}", suite.display())]
     #[hint("this needs no cluster; look for code that waits outside of specs")]

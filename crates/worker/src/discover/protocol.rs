@@ -1,15 +1,12 @@
 //! Builds the errors for a suite that speaks an unknown variant of Ginkgo's parallel protocol while its specs are
 //! listed.
 
-use std::io;
-
 use multibeam_ginkgo::probe::ProbeError;
 use multibeam_ginkgo::protocol::UnknownProtocol;
 use multibeam_ginkgo::version::Version;
 
 use super::DiscoverError;
 use super::discoverer::Discoverer;
-use crate::suite::crash_output::replaced_transport_message;
 use crate::suite::server::Protocol;
 
 impl Discoverer<'_> {
@@ -59,8 +56,7 @@ impl Discoverer<'_> {
 
     /// The error for a suite whose messages never arrive, because it has replaced Go's default HTTP transport.
     pub(super) fn replaced_transport_error(&self) -> DiscoverError {
-        let error = io::Error::other(format!("its process {}", replaced_transport_message()));
-        DiscoverError::io(format!("run {}", self.suite_path().display()))(error)
+        DiscoverError::ReplacedTransport { suite: self.suite_path().to_owned() }
     }
 
     async fn ginkgo_version(&self) -> Option<Version> {
@@ -70,8 +66,7 @@ impl Discoverer<'_> {
         self.dry_run(self.options.seed, false).await.ok()?.1
     }
 
-    fn unsupported_error(&self, error: UnknownProtocol) -> DiscoverError {
-        let error = io::Error::new(io::ErrorKind::Unsupported, error);
-        DiscoverError::io(format!("run {}", self.suite_path().display()))(error)
+    fn unsupported_error(&self, source: UnknownProtocol) -> DiscoverError {
+        DiscoverError::UnknownProtocol { suite: self.suite_path().to_owned(), source }
     }
 }

@@ -106,7 +106,7 @@ impl ExitContext<'_> {
             None => self.has_crashed() && has_finished_tests(self.output),
         };
         if lost_connection && !self.stopped {
-            return Some(replaced_transport_message());
+            return Some(replaced_transport_message().to_string());
         }
         let Some(suite) = self.suite_end else {
             let has_failed = self.has_crashed() || self.phase == ProcessPhase::Finishing;
@@ -234,7 +234,11 @@ mod tests {
             check("crash", at(phase, Signal(11)), Some(&before("killed by signal 11")));
             let lost_connection =
                 ExitContext { output: "--- FAIL: TestSpecs\nFAIL\n", ..at(phase, Exit(1)) };
-            check("its messages were lost", lost_connection, Some(&replaced_transport_message()));
+            check(
+                "its messages were lost",
+                lost_connection,
+                Some(&replaced_transport_message().to_string()),
+            );
         }
         check("others take its place", at(ProcessPhase::Waiting, Signal(9)), None);
         let killed = before("killed by signal 9");

@@ -9,7 +9,7 @@ use std::io::Read as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
 
 use multibeam_ginkgo::report::last_lines;
-use multibeam_text::with_hint;
+use multibeam_text::HintedText;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
 /// The size to which the pipe is enlarged. A crashing process no longer reads its pipe, so it would block forever if it
@@ -23,8 +23,8 @@ const KEPT_BYTES: usize = 16 << 10;
 pub(crate) const FAILED_TEST_PREFIX: &str = "--- FAIL: ";
 
 /// Explains why a process's messages do not arrive, as a phrase to follow "suite process N".
-pub(crate) fn replaced_transport_message() -> String {
-    with_hint(
+pub(crate) fn replaced_transport_message() -> HintedText {
+    HintedText::new(
         "cannot report to Multibeam, most likely because the suite has replaced Go's http.DefaultTransport, as HTTP \
          mocks do",
         "let the mock pass requests to 127.0.0.1 on, or give the code under test an http.Client of its own",

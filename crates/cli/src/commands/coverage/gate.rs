@@ -1,14 +1,14 @@
 //! `multibeam coverage gate`: fails if a release added API operations without conformance tests.
 
-use multibeam_model::judgement::{Evidence, Judgement};
-use multibeam_text::with_hint;
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use multibeam_coverage::Store;
 use multibeam_coverage::answers::{OperationCoverage, gate_failures, new_operations};
 use multibeam_coverage::operations::{all_built_in, parse_operation_names};
+use multibeam_model::judgement::{Evidence, Judgement};
 use multibeam_support::files::read_text;
+use multibeam_text::with_hint;
 
 use super::output::{note_if_outdated, versioned_json};
 use crate::args::{GateArgs, GateFormat};

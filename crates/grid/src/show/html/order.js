@@ -40,7 +40,7 @@ const remember = () => {
   if (order.value) address.searchParams.set('order', order.value);
   else address.searchParams.delete('order');
   // Some browsers refuse this for files.
-  try { history.replaceState(null, '', address); } catch { /* the order works without it */ }
+  try { history.replaceState(history.state, '', address); } catch { /* the order works without it */ }
 };
 order.parentElement.hidden = false;
 order.value = new URL(location.href).searchParams.get('order') ?? '';

@@ -12,6 +12,8 @@ use http::{HeaderValue, Request, StatusCode, Uri};
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use jiff::{SignedDuration, Timestamp};
 use kube::config::AuthProviderConfig;
+use multibeam_text::{Hinted, with_hint};
+use multibeam_trust::proxy::{ProxyError, environment_proxy};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tower::{BoxError, ServiceExt};
@@ -25,8 +27,6 @@ use crate::client::kubeconfig::private::replace_in_kubeconfigs;
 use crate::client::redact::redact;
 use crate::client::tls::{self, ServerTrust, TlsError};
 use crate::client::transport::{self, ConnectOptions, HttpClient, basic_auth_header};
-use multibeam_text::{Hinted, with_hint};
-use multibeam_trust::proxy::{ProxyError, environment_proxy};
 
 /// How long before its expiry a token is renewed. The margin gives suite processes, which reread their token file once
 /// a minute, time to pick up the new token.

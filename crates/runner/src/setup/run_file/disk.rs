@@ -7,9 +7,8 @@ use std::path::Path;
 use multibeam_runfile::{
     Code, Diagnostic, MentionedResource, ResourceMention, Severity, SourcePosition,
 };
-use multibeam_text::HintedText;
-
 use multibeam_support::files::{MAX_TEXT, read_limited};
+use multibeam_text::HintedText;
 use multibeam_worker::agent::{Server, check_binary, check_kubeconfig};
 use multibeam_worker::discover::inspect_blocking;
 

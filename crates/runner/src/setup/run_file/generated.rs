@@ -300,7 +300,6 @@ impl GeneratedFile {
         let mut messages = Vec::from_iter(diagnostics.items.iter().map(|item| {
             let line = self.lines.get(item.line - 1).filter(|line| !line.flag.is_empty());
             let flag = line.map(|line| format!("{}: ", line.flag)).unwrap_or_default();
-
             // Replace the run file key at the start of the message with the flag. Quote the offending text, because
             // there is no line to underline.
             let key_and_text = item

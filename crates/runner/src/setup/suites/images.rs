@@ -48,7 +48,7 @@ pub(crate) async fn download_suite(
     release: &str,
     notices: &Notices,
 ) -> Result<SuiteFiles, Error> {
-    fetch_suite(source, release, notices).await.map_err(with_hint)
+    fetch_suite(source, release, notices).await.map_err(explain_download_error)
 }
 
 /// Gets the suite of a release. Unlike `download_suite`, its errors have no advice about `--registry`.
@@ -142,7 +142,7 @@ impl SuiteWithOrigin {
             Some(local) => match fetch_suite(&local, tag, notices).await {
                 Ok(files) => Some((local, files)),
                 Err(ImageError::Missing { .. } | ImageError::NoSuite(_)) => None,
-                Err(error) => return Err(with_hint(error)),
+                Err(error) => return Err(explain_download_error(error)),
             },
             None => None,
         };
@@ -183,7 +183,7 @@ pub(crate) fn needs_network_hint(error: &ImageError) -> bool {
 }
 
 /// Adds a hint to a download error.
-fn with_hint(error: ImageError) -> Error {
+fn explain_download_error(error: ImageError) -> Error {
     let hint = match &error {
         _ if needs_network_hint(&error) => {
             "set HTTPS_PROXY, or name a mirror or an image archive with --registry"
@@ -236,7 +236,11 @@ mod tests {
         let (registry, why) = ("lab".to_owned(), "Connection refused".to_owned());
         let message = format!(
             "{:?}",
-            with_hint(ImageError::Unreachable { registry, why, is_tls_failure: false })
+            explain_download_error(ImageError::Unreachable {
+                registry,
+                why,
+                is_tls_failure: false
+            })
         );
         assert!(message.contains("an image archive with --registry"), "{message}");
     }
