@@ -4,6 +4,7 @@
 //! A catalog combines a dry run, which lists the specs, with a probe: a parallel run that skips every spec, and so
 //! reveals the groups. Two catalogs of the same binary, arguments, and seed are equal.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use multibeam_text::Hinted;
@@ -259,6 +260,26 @@ impl Catalog {
             own_seed: (seed != inputs.seed).then_some(seed),
             may_fail_in_test_main: None,
         })
+    }
+
+    /// The text of each Ordered container that has several specs, by the placement that they share.
+    pub fn ordered_containers(&self) -> BTreeMap<Placement, String> {
+        let mut groups: BTreeMap<Placement, Vec<&Spec>> = BTreeMap::new();
+        for spec in &self.specs {
+            groups.entry(spec.placement).or_default().push(spec);
+        }
+        let mut texts = BTreeMap::new();
+        for (placement, specs) in groups {
+            if specs.len() < 2 {
+                continue;
+            }
+            let mut shared = specs[0].containers.as_slice();
+            while !specs.iter().all(|spec| spec.containers.starts_with(shared)) {
+                shared = &shared[..shared.len() - 1];
+            }
+            texts.insert(placement, match_text(shared, ""));
+        }
+        texts
     }
 
     /// The spec at `index`.

@@ -140,8 +140,10 @@ impl<'a> Failures<'a> {
             let Failure { target, test, .. } = failures[0];
             plain_command(record, record.targets.get(target)?, &self.results.targets[target], test)
         };
-        let lines: Vec<String> =
-            tests.iter().filter_map(command).take(MAX_PLAIN_COMMANDS).collect();
+        // The specs of one Ordered container have the same command, and so have all suite nodes.
+        let mut seen = BTreeSet::new();
+        let commands = tests.iter().filter_map(command).filter(|line| seen.insert(line.clone()));
+        let lines: Vec<String> = commands.take(MAX_PLAIN_COMMANDS).collect();
         if lines.is_empty() {
             None
         } else {

@@ -276,6 +276,7 @@ pub(crate) fn add_to_summary(
             spec: test.name,
             state: SpecState::Failed,
             cause: None,
+            ordered_container: None,
         }));
     }
     for further in causes {

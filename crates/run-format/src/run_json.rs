@@ -201,6 +201,9 @@ pub struct SpecStateJson {
     /// has excused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// The text of the Ordered container in which a spec has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ordered_container: Option<String>,
 }
 
 /// A suite node, and a state in which it has ended.

@@ -1,5 +1,6 @@
 //! Builds `run.json`, a run's summary, from its record in the ledger.
 
+use std::cell::LazyCell;
 use std::time::Duration;
 
 use multibeam_ginkgo::argv::flake_attempts;
@@ -250,6 +251,17 @@ fn spec_counts_and_failures(
         not_run: merged.not_run,
         failed_suite_nodes: merged.failed_nodes,
     };
+    let containers = LazyCell::new(|| catalog.ordered_containers());
+    let failure = |spec: SpecIndex, state, cause| SpecStateJson {
+        spec: spec_text(catalog, spec),
+        state,
+        cause,
+        ordered_container: catalog
+            .specs
+            .get(spec.0 as usize)
+            .and_then(|spec| containers.get(&spec.placement))
+            .cloned(),
+    };
     let failed = |item: &MergedEntry| match item {
         MergedEntry::Spec { spec, attempt, state, .. } if state.is_failure() => {
             let report = record.attempt(*attempt).and_then(|attempt| attempt.report_of(*spec));
@@ -261,13 +273,12 @@ fn spec_counts_and_failures(
                 }
                 _ => limit,
             };
-            Some(SpecStateJson { spec: spec_text(catalog, *spec), state: *state, cause })
+            Some(failure(*spec, *state, cause))
         }
-        MergedEntry::Interrupted { spec, cause, .. } => Some(SpecStateJson {
-            spec: spec_text(catalog, *spec),
-            state: SpecState::Interrupted,
-            cause: (*cause != LossCause::Killed).then(|| cause.summary()),
-        }),
+        MergedEntry::Interrupted { spec, cause, .. } => {
+            let cause = (*cause != LossCause::Killed).then(|| cause.summary());
+            Some(failure(*spec, SpecState::Interrupted, cause))
+        }
         _ => None,
     };
     (specs, merged.items.iter().filter_map(failed).collect())
@@ -287,7 +298,12 @@ fn lost_attempts(
     let reported = |report: &ReportRecord| {
         let cause =
             report.is_excused_failure().then(|| failure_text(ledger, report)).transpose()?;
-        Ok(SpecStateJson { spec: text(report.spec), state: report.state, cause })
+        Ok(SpecStateJson {
+            spec: text(report.spec),
+            state: report.state,
+            cause,
+            ordered_container: None,
+        })
     };
     let mut lost = Vec::new();
     for (attempt, attempt_record) in record.attempts().filter(|(attempt, _)| attempt.target == id) {

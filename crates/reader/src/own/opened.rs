@@ -5,6 +5,7 @@ use std::path::Path;
 
 use multibeam_model::outcome::Verdict;
 use multibeam_run_dir::was_executed_in;
+use multibeam_run_format::expected::EXPECTED_JSON;
 use multibeam_run_format::layout::{MERGED_JSON, RunDirectory};
 use multibeam_run_format::plugins::PluginJson;
 use multibeam_run_format::problem::{Problem, ProblemKind};
@@ -77,6 +78,10 @@ impl OwnRun {
     /// # Errors
     /// When one of its files is damaged. Damaged results of a plugin only make the run incomplete.
     pub fn new(files: RunResults, state: RunState) -> Result<Self, ReadError> {
+        // Only the gate and `merge` need this file, but its damage is an error for every reader.
+        if files.directory.join(EXPECTED_JSON).exists() {
+            read_expected_results(&files.directory)?;
+        }
         let mut triage = read_triage(&files.directory)?;
         if files.directory.join(ERROR_MARKER_FILE).exists() {
             triage.problems.push(Problem::new(ProblemKind::JobError));

@@ -5,7 +5,7 @@ use std::process::Command;
 use multibeam_e2e::{Program, suites, wait_for};
 use serde_json::{Value, json};
 
-use crate::support::generated::{GeneratedSuite, it, marked, node};
+use crate::support::generated::{GeneratedSuite, it, marked, node, ordered};
 use crate::support::web;
 
 const RUN: &str = "run --suite ./s.test --processes 2";
@@ -110,7 +110,7 @@ fn a_narrowed_rerun_says_how_many_failures_it_has_left_out() {
 
 #[test]
 fn the_command_of_a_ticket_runs_its_spec_and_no_other_without_multibeam() {
-    let name = "costs $5 (or 'more') [x]";
+    let name = "costs $5 (or 'more')\u{200b} [x]";
     let nodes = [it(name, &["say=too much"]), it(&format!("{name} again"), &[])];
     for title in ["Generated", "Kubernetes e2e suite"] {
         let suite = GeneratedSuite::from_description(
@@ -119,28 +119,54 @@ fn the_command_of_a_ticket_runs_its_spec_and_no_other_without_multibeam() {
         suite.output(&format!("{RUN} --seed 424242"), 1);
         let ticket = suite.output("results --markdown", 0);
         assert!(ticket.contains("424242") && ticket.contains(suites::KUBERNETES), "{ticket}");
-        let command = ticket.split_once("Without Multibeam:\n\n```sh\n").expect(&ticket).1;
-        let command = command.lines().next().unwrap();
         assert!(suite.results().read("index.html").contains("seed=424242"));
-
-        // `ginkgo` would build the suite's source, which is not here.
-        let line =
-            if title == "Generated" { format!("{command} ./s.test") } else { command.into() };
-        let directory = suite.scratch.path();
-        std::os::unix::fs::symlink("s.test", directory.join("e2e.test")).unwrap();
-        let ginkgo = suites::built(suites::KUBERNETES, "ginkgo");
-        let before = suite.runs_of("It").len();
-        let output = Command::new("/bin/sh")
-            .args(["-c", &line])
-            .env("PATH", ginkgo.parent().unwrap())
-            .envs(suite.variables())
-            .current_dir(directory)
-            .output()
-            .unwrap();
-        let text = String::from_utf8_lossy(&output.stdout);
-        assert!(text.contains("too much") && text.contains("424242"), "{line}: {output:?}");
-        assert_eq!(suite.runs_of("It").len(), before + 1, "{line}");
+        let (text, specs) = run_command_of_ticket(&suite);
+        assert!(text.contains("too much") && text.contains("424242"), "{text}");
+        assert_eq!(specs, 1, "{text}");
     }
+}
+
+#[test]
+fn the_command_of_a_ticket_runs_what_its_failure_needs() {
+    let steps = [it("is placed", &[]), it("is paid", &["say=no money"]), it("is left out", &[])];
+    let failing_node = node("AfterSuite", &["say=no money"]);
+    for (failure, expected_specs) in [(ordered("An order", &steps), 2), (failing_node, 1)] {
+        let suite = GeneratedSuite::new(&[failure, it("is other", &[]), it("is left out", &[])]);
+        suite.output(&format!("{RUN} --skip left.out --env SHOP=1"), 1);
+        assert!(suite.output("results --markdown", 0).contains("SHOP=\"$SHOP\" ginkgo "));
+        let (text, specs) = run_command_of_ticket(&suite);
+        assert!(text.contains("no money"), "{text}");
+        assert_eq!(specs, expected_specs, "{text}");
+    }
+}
+
+/// Runs the first line that repeats a failure without Multibeam. Returns its output, and how many specs it has run.
+fn run_command_of_ticket(suite: &GeneratedSuite) -> (String, usize) {
+    let ticket = suite.output("results --markdown", 0);
+    let command = ticket.split_once("Without Multibeam:\n\n```sh\n").expect(&ticket).1;
+    let command = command.lines().next().unwrap();
+    // `ginkgo` would build the suite's source, which is not here.
+    let line = if command.starts_with("./e2e.test") {
+        command.to_owned()
+    } else if let Some((flags, arguments)) = command.split_once(" . -- ") {
+        format!("{flags} ./s.test -- {arguments}")
+    } else {
+        format!("{command} ./s.test")
+    };
+    let directory = suite.scratch.path();
+    std::os::unix::fs::symlink("s.test", directory.join("e2e.test")).unwrap();
+    let ginkgo = suites::built(suites::KUBERNETES, "ginkgo");
+    let before = suite.runs_of("It").len();
+    let output = Command::new("/bin/sh")
+        .args(["-c", &line])
+        .env("PATH", ginkgo.parent().unwrap())
+        .envs(suite.variables())
+        .current_dir(directory)
+        .output()
+        .unwrap();
+    let [stdout, stderr] =
+        [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
+    (format!("{stdout}{stderr}"), suite.runs_of("It").len() - before)
 }
 
 #[test]

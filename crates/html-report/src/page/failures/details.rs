@@ -254,9 +254,6 @@ impl<'a> Details<'a> {
 
     /// The shell commands that rerun a spec and print its log.
     fn commands(&self, index: usize, test: &Test) -> Markup {
-        if !can_run_alone(test) {
-            return html! {};
-        }
         let results = &self.run.results.targets[index];
         let plain = match self.run.record() {
             Some(run) if test.has_failed() => {
@@ -265,7 +262,7 @@ impl<'a> Details<'a> {
             _ => None,
         };
         html! {
-            @if let Some(commands) = &self.run.commands {
+            @if let (Some(commands), true) = (&self.run.commands, can_run_alone(test)) {
                 @if test.has_failed() { (command_block("Rerun this spec", &commands.rerun_spec(&test.name))) }
                 (command_block("Show the full log", &commands.log_of(&test.name)))
             }

@@ -130,7 +130,7 @@ fn a_copy_of_a_run_has_the_state_that_its_files_prove() {
 
 #[test]
 fn a_damaged_file_is_an_error_and_only_a_missing_run_is_none() {
-    for name in ["run.json", "triage.json"] {
+    for name in ["run.json", "triage.json", "expected.json"] {
         let directory = files(&json!({}), &json!({}));
         fs::write(directory.path().join(name), "{").unwrap();
         let error = OwnRun::find(directory.path()).unwrap_err();

@@ -195,8 +195,12 @@ fn merge_job_files(
     expected_results
         .adopt(&Vec::from_iter(records.iter().copied().flatten().flatten()), !is_told_targets);
     let mut summary = MergedSummary::new(id, &targets).ok_or_else(|| {
-        let no_run = Error::input("found no run to merge")
-            .hint("pass the jobs' results: directories or archives that contain a run.json");
+        let no_run = if inputs.problems.is_empty() {
+            Error::input("found no run to merge")
+                .hint("pass the jobs' results: directories or archives that contain a run.json")
+        } else {
+            Error::input("found no run to merge that can be read")
+        };
         inputs
             .problems
             .iter()
