@@ -152,6 +152,8 @@ fn a_known_suite_is_started_once_for_one_spec_with_a_new_filter() {
     let (scratch, suite) = (Scratch::new(), suites::shaped(suites::KUBERNETES));
     let lab = Lab::new();
     let cluster = lab.cluster("west");
+    // To explain a fault of the cluster, the run would ask the suite for its images.
+    cluster.server.objects(multibeam_apiserver::healthy::add_all);
     let kubeconfig = format!("--kubeconfig={}", cluster.kubeconfig.display());
     let starts = scratch.path().join("starts");
     let record_starts = format!("--env=SHAPED_STARTS={}", starts.display());

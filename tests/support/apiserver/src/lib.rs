@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a part of test programs: they may panic")]
 
 mod awkward;
+pub mod healthy;
 mod objects;
 mod pods;
 mod proxy;
