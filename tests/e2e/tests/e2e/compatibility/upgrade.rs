@@ -177,8 +177,17 @@ fn assert_rolling_upgrade(order: &[&str]) {
         site.wait_for_members();
     }
     assert!(!run.stdout().contains("run ended"), "it was over too soon: {}", run.stdout());
-    let _ = run.wait().expect(0);
-    let actual = states(&site.scratch.results());
+    let output = run.wait();
+    let results = site.scratch.results();
+    assert_eq!(results.summary()["verdict"], "passed", "{}", output.stdout);
+    // If the worker was running specs when it was replaced, nobody knows how this suite's `TestMain` would have ended.
+    if results.target("t")["lostAttempts"] == json!([]) {
+        let _ = output.expect(0);
+    } else {
+        let stdout = output.expect(2).stdout;
+        assert!(stdout.contains("hides the exit status of TestMain"), "{stdout}");
+    }
+    let actual = states(&results);
     assert_eq!(actual.values().filter(|state| *state == "passed").count(), 16, "{actual:#?}");
 }
 
