@@ -146,7 +146,8 @@ impl OwnerThread {
         let mut ticks = interval(TICK);
         // If this thread was blocked, a burst of missed ticks would make the other members look unresponsive.
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        let (mut messages, mut peer_events) = (Vec::new(), Vec::new());
+        let mut messages = Vec::new();
+        let mut peer_events = Vec::new();
         let mut shutdown_deadline = None;
         // The queue is bounded, so one batch can drain it. All callers that arrived during the last flush then share
         // the next flush.

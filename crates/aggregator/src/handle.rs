@@ -347,7 +347,8 @@ impl LedgerHandle {
     /// without a leader, a member does not learn that they are committed.
     pub(crate) fn live_backup(&self, with_tail: bool) -> LiveBackup<LogReader> {
         let node = self.shared.read_node();
-        let ((base, ledger), status) = (node.applied_state(), node.status());
+        let (base, ledger) = node.applied_state();
+        let status = node.status();
         let last = if with_tail { status.last.max(base.index) } else { base.index };
         LiveBackup { base, ledger, last, term: status.term, log: self.shared.reader.clone() }
     }

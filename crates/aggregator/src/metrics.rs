@@ -43,7 +43,10 @@ impl Collector for StatusCollector {
         let status = self.0.status();
         let others = status.members.iter().filter(|member| member.id != status.id);
         let lag = others.filter_map(|member| Some(status.commit.saturating_sub(member.matched?)));
-        let (mut running, mut ended, mut live, mut lost) = (0, 0, 0, 0);
+        let mut running = 0;
+        let mut ended = 0;
+        let mut live = 0;
+        let mut lost = 0;
         for run in self.0.runs() {
             *if run.entry.ended.is_some() { &mut ended } else { &mut running } += 1;
             live += run.live_attempts;

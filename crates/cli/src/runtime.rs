@@ -70,7 +70,8 @@ pub(crate) fn run(
 /// would hang on a stalled one, so that a service would never notice that its task has panicked.
 pub fn queue_panic_messages() {
     std::panic::set_hook(Box::new(|panic| {
-        let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
+        let thread = std::thread::current();
+        let backtrace = Backtrace::capture();
         let mut text = format!("thread '{}' {panic}\n", thread.name().unwrap_or("<unnamed>"));
         if backtrace.status() == BacktraceStatus::Captured {
             text += &backtrace.to_string();

@@ -93,7 +93,8 @@ impl<'a> Explainer<'a> {
         passing: &TargetSet,
     ) -> Explanation<usize> {
         let pattern = (failing.clone(), passing.clone());
-        let (labels, keys) = (&self.labels, self.keys);
+        let labels = &self.labels;
+        let keys = self.keys;
         let explain = || explain(labels, keys, failing, passing);
         self.cache.entry(pattern).or_insert_with(explain).clone()
     }
@@ -258,8 +259,8 @@ struct Fit {
 impl Fit {
     fn new(matched: &TargetSet, failing: &TargetSet, passing: &TargetSet) -> Self {
         let to_i64 = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);
-        let (true_positives, false_positives) =
-            (matched.intersection_len(failing), matched.intersection_len(passing));
+        let true_positives = matched.intersection_len(failing);
+        let false_positives = matched.intersection_len(passing);
         let youden = to_i64(true_positives * passing.len())
             .saturating_sub(to_i64(false_positives * failing.len()));
         Self { youden, counter_examples: failing.len() - true_positives + false_positives }

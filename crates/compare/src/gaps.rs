@@ -151,8 +151,8 @@ impl CoverageGaps {
             let last_complete = runs.iter().rfind(|run| run.is_complete).or(runs.last());
             newest.extend(last_complete.copied());
             if let Some(run) = runs.last().filter(|run| !run.filters.explained_skips.is_empty()) {
-                let (target, skips) =
-                    (timeline.target.to_owned(), run.filters.explained_skips.clone());
+                let target = timeline.target.to_owned();
+                let skips = run.filters.explained_skips.clone();
                 gaps.skips.push(TargetSkips { target, skips });
             }
         }

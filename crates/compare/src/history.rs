@@ -61,7 +61,8 @@ pub(crate) fn classify_trend(runs: &[SpecRunResult<'_>]) -> Option<FailureTrend>
     let (run_indices, history): (Vec<usize>, Vec<CountedResult>) =
         counted_results(&outcomes).into_iter().unzip();
     let count = |expected| history.iter().filter(|result| **result == expected).count();
-    let (failed, thresholds) = (count(CountedResult::Failed), TrendThresholds::default());
+    let failed = count(CountedResult::Failed);
+    let thresholds = TrendThresholds::default();
     let first_recent = run_indices.partition_point(|index| index + thresholds.recent < runs.len());
     Some(match classify_history(&history, first_recent, &thresholds).trend {
         Trend::Passing => return None,

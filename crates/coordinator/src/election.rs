@@ -139,7 +139,8 @@ impl Hub {
         let unknown = Role::Standby("not known yet".to_owned());
         let (role_tx, role) = watch::channel(unknown);
         let metrics = CoordinatorMetrics::default();
-        let (run_sync, monitored) = (Arc::default(), ledger.clone());
+        let run_sync = Arc::default();
+        let monitored = ledger.clone();
         spawner
             .spawn_until_drain("ledger check", async move { match monitored.monitor().await {} });
         let has_stranded_worker = Arc::default();
@@ -279,7 +280,8 @@ impl Candidate {
         let shutdown = drain.clone().requested();
         tokio::pin!(shutdown);
         let mut stranded = StrandedWorkers::default();
-        let (aggregators, mut was_active) = (self.ledger.aggregators.clone(), false);
+        let aggregators = self.ledger.aggregators.clone();
+        let mut was_active = false;
         let mut recent_change: Option<(LedgerChange, u32)> = None;
 
         tokio::select! {

@@ -90,7 +90,9 @@ impl Files for FilesService {
     ) -> Result<Response<PutFileResponse>, Status> {
         let peer = request.extensions().get::<Peer>().cloned();
         let PutFileRequest { run, target, file } = request.into_inner();
-        let (run, target, file) = (RunId(run), TargetId(target), file.unwrap_or_default());
+        let run = RunId(run);
+        let target = TargetId(target);
+        let file = file.unwrap_or_default();
         self.coordinator.authorize_upload(peer, &run, target, "files").await?;
         let hub = &self.coordinator.hub;
         let should_try_ledger = hub.ledger.is_service && is_acceptable_file(&file.path, &file.data);

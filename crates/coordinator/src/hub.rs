@@ -423,7 +423,8 @@ impl HubTask {
     fn update_forecast(&mut self, id: &RunId, now: Moment) {
         let request = self.runs.get_mut(id).and_then(|run| run.take_due_forecast(now));
         let Some(request) = request else { return };
-        let (run, inbox) = (id.clone(), self.inbox.clone());
+        let run = id.clone();
+        let inbox = self.inbox.clone();
         self.tasks.spawn(async move {
             let result = in_background("forecast", request.priority(), || request.simulate()).await;
             let forecast = result.inspect_err(|error| {

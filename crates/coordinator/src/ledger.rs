@@ -184,7 +184,8 @@ async fn propose_to(server: Endpoints, encoded: &[Bytes]) -> Result<Vec<Reply>, 
 
 /// Concatenates the chunks of a stream.
 async fn concatenate_chunks(response: Response<Streaming<Chunk>>) -> Result<Vec<u8>, Status> {
-    let (mut chunks, mut bytes) = (response.into_inner(), Vec::new());
+    let mut chunks = response.into_inner();
+    let mut bytes = Vec::new();
     while let Some(chunk) = chunks.message().await? {
         bytes.extend_from_slice(&chunk.data);
     }

@@ -208,7 +208,8 @@ pub(crate) fn spec_timeout(
     timeouts: &[SpecTimeout],
 ) -> Option<Duration> {
     let limits = selected_specs(catalog, specs).map(|spec| {
-        let (text, labels) = (catalog.full_text(spec), &catalog.spec(spec).labels);
+        let text = catalog.full_text(spec);
+        let labels = &catalog.spec(spec).labels;
         timeouts.iter().find(|timeout| timeout.applies(&text, labels)).map(|timeout| timeout.limit)
     });
     limits.collect::<Option<Vec<_>>>()?.into_iter().max()
@@ -226,12 +227,13 @@ fn tag_limits(catalog: &Catalog, specs: &[SpecIndex], rules: &[TagLimit]) -> Vec
 /// Numbers groups, given their spec texts. Groups that share a text, directly or transitively, are twins and get the
 /// same number.
 fn twin_numbers(groups: impl Iterator<Item = impl Iterator<Item = String>>) -> Vec<u32> {
-    let (mut numbers, mut first_group_by_text) = (Vec::new(), BTreeMap::new());
+    let mut numbers = Vec::new();
+    let mut first_group_by_text = BTreeMap::new();
     for (position, texts) in groups.enumerate() {
         numbers.push(to_u32(position + 1));
         for text in texts {
-            let (first, current) =
-                (numbers[*first_group_by_text.entry(text).or_insert(position)], numbers[position]);
+            let first = numbers[*first_group_by_text.entry(text).or_insert(position)];
+            let current = numbers[position];
             if first != current {
                 for number in numbers.iter_mut().filter(|number| **number == current) {
                     *number = first;

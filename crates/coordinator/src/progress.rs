@@ -58,7 +58,8 @@ impl Progress for ProgressService {
     /// Called by a user: broadcasts the question to the listening workers, and waits for the matching answer.
     async fn ask(&self, request: Request<AskRequest>) -> Result<Response<Report>, Status> {
         let _ = self.coordinator.hub.require_active()?;
-        let (question, mut answers) = (request.into_inner(), self.answers.subscribe());
+        let question = request.into_inner();
+        let mut answers = self.answers.subscribe();
         let _ = self.questions.send(question.clone());
         let answered = async {
             loop {
@@ -90,8 +91,8 @@ impl Progress for ProgressService {
         let mut questions = self.questions.subscribe();
         self.require_worker(&request, &run, target).await?;
         let hub = &self.coordinator.hub;
-        let (inbox, (sender, stream)) =
-            (hub.require_active()?.inbox.clone(), mpsc::channel(MAX_QUEUED_MESSAGES));
+        let inbox = hub.require_active()?.inbox.clone();
+        let (sender, stream) = mpsc::channel(MAX_QUEUED_MESSAGES);
         // Ends with the stream, or when this coordinator is no longer the active one.
         hub.spawner.spawn_until_drain("questions for a worker", async move {
             loop {

@@ -49,7 +49,8 @@ impl ResultsProxy {
                 return status;
             }
             server.avoid_current();
-            let (url, reason) = (server.current_url(), root_cause_message(&status));
+            let url = server.current_url();
+            let reason = root_cause_message(&status);
             Status::unavailable(format!("the aggregator at {url} has failed: {reason}"))
         };
         Ok(Box::pin(messages.map(move |message| message.map_err(&on_error))))

@@ -309,7 +309,8 @@ impl ActiveRun {
     pub(crate) fn activate(&mut self, now: Moment) {
         self.dequeue();
         self.connect_deadline = Some(now + WORKER_CONNECT_TIMEOUT);
-        let (targets, clusters) = (self.spec.targets.len(), self.spec.clusters.len());
+        let targets = self.spec.targets.len();
+        let clusters = self.spec.clusters.len();
         tracing::info!(run = %self.id, name = self.spec.name, targets, clusters, "run started");
         self.expect_workers_after_takeover(now);
         self.restore_from_ledger(now);

@@ -232,7 +232,9 @@ impl Coordinator for CoordinatorService {
         let mut chunks = request.into_inner();
         let first = chunks.message().await?;
         let first = first.ok_or_else(|| Status::invalid_argument("expected a catalog"))?;
-        let (run, target, digest) = (RunId(first.run), TargetId(first.target), first.digest);
+        let run = RunId(first.run);
+        let target = TargetId(first.target);
+        let digest = first.digest;
         self.authorize_upload(peer, &run, target, "catalog").await?;
         let mut bytes = first.data.to_vec();
         while let Some(chunk) = chunks.message().await? {
@@ -381,7 +383,9 @@ pub(crate) fn shutdown_error() -> Status {
 fn parse_worker_frame(
     frame: wire::WorkerMessage,
 ) -> Result<(u64, u64, WorkerMessage, Option<Load>), Status> {
-    let (number, acknowledged, load) = (frame.number, frame.acknowledged, frame.load);
+    let number = frame.number;
+    let acknowledged = frame.acknowledged;
+    let load = frame.load;
     let message = WorkerMessage::try_from(frame)
         .map_err(|error| Status::invalid_argument(error.to_string()))?;
     Ok((number, acknowledged, message, load.map(Load::from)))

@@ -91,7 +91,8 @@ pub(crate) fn parse_log_in_parallel<T: Send, E>(
     let threads = thread::available_parallelism().map_or(1, |count| count.get().min(MAX_THREADS));
     let parse = &|block: Block| parse(&block.text, block.skipped_lines);
     thread::scope(|scope| {
-        let (mut work_senders, mut result_receivers) = (Vec::new(), Vec::new());
+        let mut work_senders = Vec::new();
+        let mut result_receivers = Vec::new();
         for _ in 0..threads {
             let (work_sender, work_receiver) = sync_channel(QUEUE_CAPACITY);
             let (result_sender, result_receiver) = sync_channel(QUEUE_CAPACITY);

@@ -46,7 +46,8 @@ impl LiveCoverage {
             Router::from_routes(routes.chain(
                 deprecated.iter().map(|operation| (operation.method, operation.path.as_str())),
             ));
-        let (used, unmatched) = (BTreeSet::new(), BTreeSet::new());
+        let used = BTreeSet::new();
+        let unmatched = BTreeSet::new();
         Self { router, coverage, deprecated, agent: agent.to_owned(), events: 0, used, unmatched }
     }
 

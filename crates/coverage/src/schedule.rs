@@ -192,7 +192,8 @@ impl AlignedSchedule {
 
     /// The last execution that a process had certainly started by `time`.
     fn last_started(&self, process: Process, time: i64) -> Option<&SpecExecution> {
-        let (executions, time) = (&self.schedule.turns, time.saturating_sub(self.clock_skew[1]));
+        let executions = &self.schedule.turns;
+        let time = time.saturating_sub(self.clock_skew[1]);
         let started_count = executions.partition_point(|execution| {
             (execution.process, execution.period[0]) <= (process, time)
         });

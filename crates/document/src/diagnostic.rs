@@ -260,7 +260,8 @@ impl SourcePosition {
     ) -> Diagnostic {
         let Self { line, column, length, source } = self.clone();
         // Escape the message and the hint, because both may quote text from the file.
-        let (message, hint) = (printable(message), hint.map(printable));
+        let message = printable(message);
+        let hint = hint.map(printable);
         let detail = Vec::new();
         Diagnostic { severity, code, line, column, length, message, hint, detail, source }
     }

@@ -248,7 +248,8 @@ impl Columns {
 
     fn parse_row(&self, record: &StringRecord, defaults: &RowDefaults) -> Result<Line, RowError> {
         if filled_field_count(record) > self.width || record.len() < self.width {
-            let (expected, actual) = (self.width as u64, record.len() as u64);
+            let expected = self.width as u64;
+            let actual = record.len() as u64;
             return Err(RowError::Fields { expected, found: actual });
         }
         let field =

@@ -28,7 +28,8 @@ pub(crate) struct SystemHealth {
 
 impl SystemHealth {
     pub(crate) fn put_node(&mut self, node: &Value, now: Timestamp) {
-        let (status, ready) = (&node["status"], status_condition(node, "Ready"));
+        let status = &node["status"];
+        let ready = status_condition(node, "Ready");
         let problem = (ready["status"] != "True").then(|| json_str(&ready["message"]));
         self.update_incident(IncidentKind::NodeNotReady, name(node), "", problem, now);
         let summary = json!({
@@ -57,8 +58,8 @@ impl SystemHealth {
         let previous = self.pods.remove(name(pod)).unwrap_or_default();
         let mut restarts = BTreeMap::new();
         for container in container_statuses(pod) {
-            let (container_name, count) =
-                (json_str(&container["name"]), container["restartCount"].as_u64().unwrap_or(0));
+            let container_name = json_str(&container["name"]);
+            let count = container["restartCount"].as_u64().unwrap_or(0);
             if previous.get(container_name).is_some_and(|before| count > *before) {
                 let termination = &container["lastState"]["terminated"];
                 let detail = match termination["exitCode"].as_i64() {
@@ -68,7 +69,8 @@ impl SystemHealth {
                     ),
                     None => container_name.to_owned(),
                 };
-                let (node, pod) = (node.to_owned(), name(pod).to_owned());
+                let node = node.to_owned();
+                let pod = name(pod).to_owned();
                 self.add(Incident {
                     kind: IncidentKind::Restart,
                     node,
@@ -128,7 +130,8 @@ impl SystemHealth {
                 }
             }
             (None, Some(detail)) => {
-                let (node, pod) = (node.to_owned(), pod.to_owned());
+                let node = node.to_owned();
+                let pod = pod.to_owned();
                 self.add(Incident { kind, node, pod, from: now, to: None, detail });
             }
             (None, None) => {}

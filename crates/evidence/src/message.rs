@@ -34,7 +34,8 @@ pub fn condense_object_dumps(message: &str) -> Cow<'_, str> {
         return message.into();
     }
     let lines: Vec<&str> = message.lines().collect();
-    let (mut out, mut index) = (Vec::new(), 0);
+    let mut out = Vec::new();
+    let mut index = 0;
     while let Some(line) = lines.get(index) {
         out.push(condense_go_value(line));
         index += 1;
@@ -57,7 +58,8 @@ fn indent(line: &str) -> usize {
 }
 
 fn condense_yaml(object: &[&str]) -> Vec<String> {
-    let (mut kept, mut metadata_indent) = (Vec::new(), None);
+    let mut kept = Vec::new();
+    let mut metadata_indent = None;
     for (index, line) in object.iter().enumerate() {
         let text = line.trim();
         let is_name = text.starts_with("name: ")

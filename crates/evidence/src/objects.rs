@@ -21,8 +21,8 @@ const EVICTING_TAINT: &str = "kubernetes.io/e2e-evict-taint-key";
 pub fn unmet_requirements_in_pods(snapshot: &Snapshot) -> Vec<UnmetNeed> {
     let mut problems = Vec::new();
     for pod in &snapshot.pods {
-        let (subject, node) =
-            (format!("pod {}", name(&pod.value)), json_str(&pod.value["spec"]["nodeName"]));
+        let subject = format!("pod {}", name(&pod.value));
+        let node = json_str(&pod.value["spec"]["nodeName"]);
         problems.extend(admission::unmet_needs(&subject, &pod.admission_changes));
         if let Some((id, message)) = kubelet_complaint(&pod.value) {
             problems.push(UnmetNeed {
@@ -52,7 +52,8 @@ pub fn unmet_requirement_in_output(pod: &Pod, output: &str) -> Option<UnmetNeed>
 /// Detects a pod that was disrupted, put on an unsuitable node, denied preemption, or not evicted by a taint. Returns
 /// the id of the unmet requirement, and a message as evidence.
 fn placement_fault(pod: &WatchedObject, snapshot: &Snapshot) -> Option<(&'static str, String)> {
-    let (spec, status) = (&pod.value["spec"], &pod.value["status"]);
+    let spec = &pod.value["spec"];
+    let status = &pod.value["status"];
     let disruption = status_condition(&pod.value, "DisruptionTarget");
     if disruption["status"] == "True" {
         return Some(("pods-undisturbed", reason_and_message(disruption)));
@@ -101,7 +102,8 @@ fn kubelet_complaint(pod: &Value) -> Option<(&'static str, String)> {
         return Some((id, reason_and_message(&pod["status"])));
     }
     for container in container_statuses(pod) {
-        let (state, last) = (&container["state"], &container["lastState"]);
+        let state = &container["state"];
+        let last = &container["lastState"];
         if ContainerWaitReason::from_reason(json_str(&state["waiting"]["reason"]))
             == ContainerWaitReason::BadConfig
         {
@@ -130,7 +132,8 @@ pub fn unmet_requirement_in_object(
     reconcile_cutoff: &str,
     manager_suffix: &str,
 ) -> Option<UnmetNeed> {
-    let (metadata, kind) = (&object["metadata"], json_str(&object["kind"]));
+    let metadata = &object["metadata"];
+    let kind = json_str(&object["kind"]);
     let unmet = |id: &str, message: &str| {
         UnmetNeed::new(id, &format!("{kind} {}: {message}", name(object)))
     };

@@ -92,8 +92,10 @@ pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
 
 /// The obstacle of a pod that is `age` nanoseconds old.
 fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, String)> {
-    let (status, node) = (&pod["status"], snapshot.nodes.get(json_str(&pod["spec"]["nodeName"])));
-    let (phase, reason) = (json_str(&status["phase"]), json_str(&status["reason"]));
+    let status = &pod["status"];
+    let node = snapshot.nodes.get(json_str(&pod["spec"]["nodeName"]));
+    let phase = json_str(&status["phase"]);
+    let reason = json_str(&status["reason"]);
     let ready = node.map(|node| status_condition(node, "Ready"));
     if phase == "Failed" && (reason == "Evicted" || is_node_full(reason)) {
         return Some((Kind::Evicted, format!("{reason}: {}", json_str(&status["message"]))));
@@ -202,8 +204,10 @@ fn scheduling_obstacle(pod: &Value, age: i64) -> Option<(Kind, String)> {
 }
 
 fn container_obstacle(container: &Value, events: &[&Value]) -> Option<(Kind, String)> {
-    let (waiting, image) = (&container["state"]["waiting"], json_str(&container["image"]));
-    let (reason, message) = (json_str(&waiting["reason"]), json_str(&waiting["message"]));
+    let waiting = &container["state"]["waiting"];
+    let image = json_str(&container["image"]);
+    let reason = json_str(&waiting["reason"]);
+    let message = json_str(&waiting["message"]);
     Some(match ContainerWaitReason::from_reason(reason) {
         ContainerWaitReason::PullFailed | ContainerWaitReason::ImageUnusable => {
             let mut messages = events.iter().rev().map(|event| json_str(&event["message"]));
@@ -224,8 +228,8 @@ fn container_obstacle(container: &Value, events: &[&Value]) -> Option<(Kind, Str
         ContainerWaitReason::RuntimeFailed => start_error_obstacle(message),
         ContainerWaitReason::Crashing => {
             let termination = &container["lastState"]["terminated"];
-            let (container_name, cause) =
-                (json_str(&container["name"]), json_str(&termination["reason"]));
+            let container_name = json_str(&container["name"]);
+            let cause = json_str(&termination["reason"]);
             (
                 Kind::Other,
                 format!(

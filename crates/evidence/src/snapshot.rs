@@ -173,7 +173,8 @@ impl Snapshot {
                 .or(event["count"].as_u64())
                 .filter(|count| *count > 1)
                 .map(|count| format!(" ({count} times)"));
-            let (at, repeats) = (last_occurrence(event), repeats.unwrap_or_default());
+            let at = last_occurrence(event);
+            let repeats = repeats.unwrap_or_default();
             format!(
                 "{at} {kind} {object_kind} {object_name} {reason}: {}{repeats}\n",
                 message.trim().replace('\n', " ")

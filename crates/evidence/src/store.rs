@@ -120,7 +120,8 @@ impl Store {
         if let Some(oldest) = oldest.filter(|_| owned().count() >= MAX_NAMESPACES) {
             self.namespaces.remove(&oldest);
         }
-        let (owner, (objects, bytes)) = (owner.to_owned(), Default::default());
+        let owner = owner.to_owned();
+        let (objects, bytes) = Default::default();
         let entry = Namespace {
             owner,
             first_seen: now,
@@ -137,8 +138,8 @@ impl Store {
 
     /// Records a new or changed object that is not a namespace.
     pub fn put(&mut self, resource: Resource, object: Value, now: Timestamp) {
-        let (namespace_name, object_name) =
-            (json_str(&object["metadata"]["namespace"]), name(&object));
+        let namespace_name = json_str(&object["metadata"]["namespace"]);
+        let object_name = name(&object);
         self.mark_seen(resource, namespace_name, object_name);
         match resource {
             Resource::Nodes => self.system.put_node(&object, now),
@@ -289,8 +290,8 @@ impl Store {
             return;
         }
         let key = (resource, name(&object).to_owned());
-        let (existing, uid) =
-            (namespace.objects.get(&key), json_str(&object["metadata"]["uid"]).to_owned());
+        let existing = namespace.objects.get(&key);
+        let uid = json_str(&object["metadata"]["uid"]).to_owned();
         let (since, admission_changes) = match existing.filter(|existing| existing.uid == uid) {
             Some(same) => (same.first_seen, same.admission_changes.clone()),
             None if resource == Resource::Pods => (now, added_fields(&object)),

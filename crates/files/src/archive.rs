@@ -70,7 +70,9 @@ fn walk(
 ) -> io::Result<()> {
     for entry in entries {
         let mut entry = entry?;
-        let (kind, start, size) = (entry.header().entry_type(), limit.position.get(), entry.size());
+        let kind = entry.header().entry_type();
+        let start = limit.position.get();
+        let size = entry.size();
         let stored_size = if kind.is_gnu_sparse() { entry.header().entry_size()? } else { size };
         let header_size = start.saturating_sub(limit.header_start.get());
         limit.header_start.set(start.saturating_add(stored_size));

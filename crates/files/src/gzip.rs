@@ -40,7 +40,8 @@ impl<R: BufRead> Read for Gzip<R> {
 /// Consumes the zero padding after an archive, and returns its length. Any other byte is an error: the end marker was
 /// spurious, or a second archive follows.
 pub fn skip_padding(mut rest: impl Read) -> io::Result<usize> {
-    let (mut block, mut zeros) = ([0; 4096], 0);
+    let mut block = [0; 4096];
+    let mut zeros = 0;
     while let count @ 1.. = rest.read(&mut block)? {
         zeros += count;
         if zeros > MAX_PADDING || block[..count].iter().any(|byte| *byte != 0) {

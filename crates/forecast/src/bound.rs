@@ -28,7 +28,8 @@ pub(crate) fn lower_bound(plan: &TargetPlan, sizes: &[u32]) -> Option<Duration> 
     };
     let sum = |serial| groups(serial).map(|group| group.expected).sum::<Duration>();
     let longest = |serial| groups(serial).map(|group| group.expected).max().unwrap_or_default();
-    let (parallel, serial) = (sum(false), sum(true));
+    let parallel = sum(false);
+    let serial = sum(true);
     if let [processes] = sizes[..] {
         return Some(longest(false).max(parallel / processes) + serial);
     }

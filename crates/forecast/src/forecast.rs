@@ -219,7 +219,8 @@ impl Environment {
         let forecasts = scenario.targets().map(|(id, _)| {
             let end =
                 |simulated: &SimulatedRun| simulated.ends.get(&id).copied().unwrap_or_default();
-            let (expected, mut ends) = (end(simulated), Vec::from_iter(samples.iter().map(end)));
+            let expected = end(simulated);
+            let mut ends = Vec::from_iter(samples.iter().map(end));
             ends.sort_unstable();
             let decile =
                 |tenths: usize| ends.get(ends.len() * tenths / 10).copied().unwrap_or(expected);

@@ -95,7 +95,8 @@ impl Simulation<'_> {
         };
         process.stage = stage;
         process.stage_number += 1;
-        let (stage_number, cluster) = (process.stage_number, process.cluster);
+        let stage_number = process.stage_number;
+        let cluster = process.cluster;
         let pace = self.scenario.clusters.get(cluster.0 as usize).map_or(100, |c| c.pace);
         self.schedule_after(time * pace / 100, Event::Timer(id, stage_number));
     }
@@ -197,7 +198,8 @@ impl Simulation<'_> {
         }
         if let Some(process) = self.processes.remove(&id) {
             let from = process.started_at.since(Moment::default());
-            let (target, cluster) = (process.target, process.cluster);
+            let target = process.target;
+            let cluster = process.cluster;
             let to = self.elapsed();
             self.result.lives.push(ProcessLifetime { target, cluster, process: id, from, to });
         }

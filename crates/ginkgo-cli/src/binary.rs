@@ -74,8 +74,9 @@ fn find_section(file: &File, name: &str) -> Option<Range<u64>> {
     }
     // The ELF header has e_shoff at 0x28, e_shnum at 0x3c, and e_shstrndx at 0x3e. Each 64-byte section header has
     // sh_name at 0, sh_offset at 0x18, and sh_size at 0x20.
-    let (section_table, section_count, name_section) =
-        (read_number(0x28, 8)?, read_number(0x3c, 2)?, read_number(0x3e, 2)?);
+    let section_table = read_number(0x28, 8)?;
+    let section_count = read_number(0x3c, 2)?;
+    let name_section = read_number(0x3e, 2)?;
     let section_field = |index: u64, offset, length| {
         read_number(section_table.checked_add(64 * index + offset)?, length)
     };

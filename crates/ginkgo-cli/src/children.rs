@@ -58,7 +58,8 @@ impl ChildProcesses {
         // Ignore SIGQUIT: after Ctrl-\, Go prints its stacks and exits, and Multibeam must survive to show them.
         // Tokio's signal handler stays installed after the listener is dropped.
         drop(signal(SignalKind::quit()));
-        let (mut pids, mut exits) = (BTreeMap::new(), JoinSet::new());
+        let mut pids = BTreeMap::new();
+        let mut exits = JoinSet::new();
         for (index, mut command) in commands.into_iter().enumerate() {
             let mut child = command.kill_on_drop(true).spawn().map_err(|error| {
                 let program = command.as_std().get_program().display();
@@ -67,7 +68,9 @@ impl ChildProcesses {
             pids.extend(child.id().map(|pid| (index, Pid::from_raw(pid.cast_signed()))));
             exits.spawn(async move { (index, child.wait().await) });
         }
-        let (watchdog, interrupt_at, kill_at) = (Watchdog::start(), None, None);
+        let watchdog = Watchdog::start();
+        let interrupt_at = None;
+        let kill_at = None;
         let mut children = Self {
             pids,
             exits,

@@ -105,7 +105,8 @@ impl<'a, 'b> RunCommand<'a, 'b> {
 
     /// Finds, builds, and runs the suites, merges their reports, and returns the exit status.
     pub(crate) async fn run(mut self) -> Result<u8, Error> {
-        let (command_line, started_at) = (self.command_line, Instant::now());
+        let command_line = self.command_line;
+        let started_at = Instant::now();
         let (skipped, mut packages): (Vec<_>, Vec<_>) =
             packages::find(command_line, self.files.working_dir)?
                 .into_iter()

@@ -41,7 +41,8 @@ impl GinkgoCliContext<'_> {
     ) -> Result<Option<SuiteExit>, Error> {
         let EngineRunConfig { run_spec: spec, console_settings, palette, report_dir, report_paths } =
             config;
-        let (suite, processes) = (spec.targets[0].suite.clone(), spec.clusters[0].processes);
+        let suite = spec.targets[0].suite.clone();
+        let processes = spec.clusters[0].processes;
         let location =
             Location { results: Some(self.results_directory(&spec.name)), ..Location::default() };
         let run = Run::from_spec(spec).at(location).report_dir(report_dir);
@@ -49,12 +50,15 @@ impl GinkgoCliContext<'_> {
         // decide whether the cluster is ready.
         let run = run.probe(Some(multibeam_runner::ProbeMode::Off)).keep_arguments();
         let mut run = run.notices(self.notices.clone()).start();
-        let (mut report_feed, mut has_started, mut suite_outcome) =
-            (None::<SpecReportFeed>, false, Ok(SuiteExit::default()));
-        let (mut console, mut render_error) = (None::<Console>, None::<RenderError>);
-        let (mut refresh, mut pending_cancels) =
-            (tokio::time::interval(REFRESH_INTERVAL), FuturesUnordered::new());
-        let (mut debouncer, mut is_cancelled) = (SignalDebouncer::default(), false);
+        let mut report_feed = None::<SpecReportFeed>;
+        let mut has_started = false;
+        let mut suite_outcome = Ok(SuiteExit::default());
+        let mut console = None::<Console>;
+        let mut render_error = None::<RenderError>;
+        let mut refresh = tokio::time::interval(REFRESH_INTERVAL);
+        let mut pending_cancels = FuturesUnordered::new();
+        let mut debouncer = SignalDebouncer::default();
+        let mut is_cancelled = false;
         let mut progress = progress_reports();
         loop {
             let mut render_item = |item: ReportFeedItem<'_>| {

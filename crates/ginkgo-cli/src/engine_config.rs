@@ -95,8 +95,8 @@ pub(crate) async fn engine_run_config(
         (limits.grace + grace.unwrap_or(limits.grace)).saturating_mul(5).min(NO_TIME_LIMIT);
     // A suite that is run with one process may rely on the order of its specs, so run one spec at a time.
     limits.concurrency.per_cluster = (processes == 1).then_some(1);
-    let (name, cluster) =
-        (run_name(package), detect_cluster(&other_args, directory, processes).await);
+    let name = run_name(package);
+    let cluster = detect_cluster(&other_args, directory, processes).await;
     let suite = SuiteSpec {
         binary: binary.to_string_lossy().into_owned(),
         args: other_args,

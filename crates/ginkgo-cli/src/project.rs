@@ -33,7 +33,9 @@ impl GoModule {
     /// The version of Ginkgo that the module is built with, without the `v`. If a `replace` directive points to a fork,
     /// this is the version in the `require` directive.
     pub(crate) fn ginkgo_version(&self) -> Option<&str> {
-        let (mut block, mut required, mut replaced) = (None, None, Vec::new());
+        let mut block = None;
+        let mut required = None;
+        let mut replaced = Vec::new();
         for line in self.go_mod.lines().filter_map(|line| line.split("//").next()) {
             let words = line.split_whitespace().map(|word| word.trim_matches('"'));
             match Vec::from_iter(block.into_iter().chain(words))[..] {

@@ -252,10 +252,12 @@ async fn percent_in_functions(path: &Path) -> Option<f64> {
 }
 
 fn percent_of_all_statements(profile: &str) -> f64 {
-    let (mut covered, mut total) = (0.0, 0.0);
+    let mut covered = 0.0;
+    let mut total = 0.0;
     for line in profile.lines().skip(1) {
         let mut numbers = line.rsplit(' ').map(|number| number.parse::<f64>().unwrap_or_default());
-        let (count, statements) = (numbers.next(), numbers.next().unwrap_or_default());
+        let count = numbers.next();
+        let statements = numbers.next().unwrap_or_default();
         total += statements;
         covered += if count > Some(0.0) { statements } else { 0.0 };
     }

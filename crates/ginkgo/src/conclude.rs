@@ -71,8 +71,9 @@ fn infer_assuming_ordered(
     orders: &[ObservedOrder<'_>],
     ordered: &Result<OrderedContainers<'_>, OrderInferenceError>,
 ) -> Result<InferredOrder, OrderInferenceError> {
-    let (first_probe, first_order, last_order) =
-        (&probes[0], &orders[0], &orders[orders.len() - 1]);
+    let first_probe = &probes[0];
+    let first_order = &orders[0];
+    let last_order = &orders[orders.len() - 1];
     let single_process_order = first_order.single_process_order(ordered)?;
     let specs: Vec<_> = first_probe.specs().map(|listed| &listed.header).collect();
     // The suite's own code may set the seed.

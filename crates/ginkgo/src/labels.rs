@@ -73,7 +73,8 @@ impl LabelFilter {
 
     /// Whether the filter selects a spec with these labels; `None` if a regular expression cannot be compiled.
     pub fn matches(&self, labels: &[String]) -> Option<bool> {
-        let (mut group, mut outer) = (Group::default(), Vec::new());
+        let mut group = Group::default();
+        let mut outer = Vec::new();
         for token in &self.0 {
             let term = match token {
                 Token::Label(wanted) => {

@@ -268,7 +268,8 @@ impl<'a> ObservedOrder<'a> {
     fn arrange_if_consistent(&self, ordered: &OrderedContainers<'_>) -> Option<Vec<Group>> {
         let groups = self.groups(ordered);
         let (parallel, serial) = groups.split_at(self.parallel.len());
-        let (mut parallel, mut serial) = (parallel.iter(), serial.iter());
+        let mut parallel = parallel.iter();
+        let mut serial = serial.iter();
         let arranged = sort_and_shuffle(groups.clone(), self.seed, self.randomize_all);
         let listed = arranged.iter().map(|group| {
             let next = if group.serial { serial.next() } else { parallel.next() };

@@ -266,7 +266,8 @@ impl Probe {
     }
 
     fn on_suite_will_begin(&mut self, suite: SuiteReport) -> Result<ProbeAction, ProbeError> {
-        let (stats, ginkgo) = (suite.header.pre_run_stats, suite.header.ginkgo);
+        let stats = suite.header.pre_run_stats;
+        let ginkgo = suite.header.ginkgo;
         self.suite = Some(suite);
         match (self.kind, stats.specs_that_will_run) {
             (ProbeKind::Plain, _) => return Ok(ProbeAction::Answer(Answer::Ok)),

@@ -119,7 +119,8 @@ fn reselect(probe: &mut ProbeOutcome, earlier: &Catalog, options: &SuiteOptions)
     let mut is_selected_by_labels = BTreeMap::new();
     let [focus, skip] =
         [&options.focus, &options.skip].map(|patterns| Regex::new(&patterns.join("|")));
-    let (focus, skip) = (focus.ok()?, skip.ok()?);
+    let focus = focus.ok()?;
+    let skip = skip.ok()?;
     let mut stats = PreRunStats { specs_that_will_run: 0, ..earlier.pre_run_stats };
     for listed in probe.parallel.iter_mut().flatten().chain(&mut probe.serial) {
         let text = format!("{} {}", earlier.suite_description, listed.header.key().text);
@@ -185,7 +186,8 @@ fn reshuffle(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
     // one guess.
     let [ordered] = &guesses[..] else { return None };
     let listed: Vec<&ListedSpec> = probe.specs().collect();
-    let (mut parallel, mut serial) = (Vec::<Vec<ListedSpec>>::new(), Vec::new());
+    let mut parallel = Vec::<Vec<ListedSpec>>::new();
+    let mut serial = Vec::new();
     for (is_serial, specs) in orders[0].shuffled_groups(ordered, seed) {
         let specs = listed[specs].iter().map(|listed| (*listed).clone());
         if is_serial { serial.extend(specs) } else { parallel.push(specs.collect()) }

@@ -6,8 +6,11 @@ use regex::Regex;
 /// The top-level alternatives of a pattern. A pattern with flags such as `(?i)` is not split, because flags apply
 /// across a `|`.
 pub fn split_alternatives(pattern: &str) -> Vec<&str> {
-    let (mut alternatives, mut term_start) = (Vec::new(), 0);
-    let (mut depth, mut class_start, mut is_escaped) = (0_usize, None, false);
+    let mut alternatives = Vec::new();
+    let mut term_start = 0;
+    let mut depth = 0_usize;
+    let mut class_start = None;
+    let mut is_escaped = false;
     let mut first_group_end = None;
     for (index, character) in pattern.char_indices() {
         match (character, class_start) {

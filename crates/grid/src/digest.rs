@@ -241,7 +241,8 @@ fn unreadable_among_failures(series: &Series<'_>) -> Option<usize> {
 /// `now` are run indices.
 pub(crate) fn changes_between_runs(series: &Series<'_>, old: usize, now: usize) -> Vec<Change> {
     let facts_of = |index: usize| &series.runs[index].column.facts;
-    let (old, now) = (facts_of(old), facts_of(now));
+    let old = facts_of(old);
+    let now = facts_of(now);
     // A run without results has no recorded properties. Do not report them all as removed.
     if now.is_empty() {
         return Vec::new();
@@ -250,15 +251,16 @@ pub(crate) fn changes_between_runs(series: &Series<'_>, old: usize, now: usize) 
     keys.sort_unstable();
     keys.dedup();
     let change = |key: &String| {
-        let (old, now, is_cluster_fact) =
-            (old.get(key), now.get(key), key.starts_with(CLUSTER_FACT_PREFIX));
+        let old = old.get(key);
+        let now = now.get(key);
+        let is_cluster_fact = key.starts_with(CLUSTER_FACT_PREFIX);
         // A cluster property that one of the runs could not read does not count as changed.
         if is_cluster_fact && (old.is_none() || now.is_none()) {
             return None;
         }
         let separator = if is_cluster_fact { ", " } else { " " };
-        let (before, now) =
-            (lines_only_in(old, now, separator), lines_only_in(now, old, separator));
+        let before = lines_only_in(old, now, separator);
+        let now = lines_only_in(now, old, separator);
         (before != now).then(|| Change { what: key.clone(), before, now })
     };
     keys.into_iter().filter_map(change).collect()

@@ -113,7 +113,8 @@ fn deduplicated_columns<'a>(
             run.metadata.as_ref().map(|metadata| (job_times.sort_key(metadata), run.is_complete)),
         )
     });
-    let (mut seen_runs, mut counted_jobs) = (BTreeSet::new(), BTreeSet::new());
+    let mut seen_runs = BTreeSet::new();
+    let mut counted_jobs = BTreeSet::new();
     let mut merged_jobs: BTreeMap<&str, BTreeSet<&String>> = BTreeMap::new();
     all_runs.retain(|&ColumnResults { column, metadata, .. }| {
         let target = column.target.as_str();
@@ -161,7 +162,8 @@ fn run_file_listing(
     job_times: &JobTimes<'_>,
 ) -> Option<RunFileListing> {
     let metadata = newest.metadata.as_ref()?;
-    let (old_file, newest_key) = (metadata.run_file.as_ref()?, job_times.sort_key(metadata));
+    let old_file = metadata.run_file.as_ref()?;
+    let newest_key = job_times.sort_key(metadata);
     let later = all_runs.iter().filter_map(|run| {
         let other = run.metadata.as_ref().filter(|other| job_times.sort_key(other) > newest_key)?;
         let new_file = other.run_file.as_ref().filter(|new_file| {

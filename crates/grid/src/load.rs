@@ -41,7 +41,8 @@ pub fn load(
     now: Timestamp,
     save_cache: impl FnOnce(&ResultsCache),
 ) -> Result<LoadedResults, ReadError> {
-    let (mut locations, mut warnings) = (Vec::new(), Vec::new());
+    let mut locations = Vec::new();
+    let mut warnings = Vec::new();
     for path in paths {
         let discovered = multibeam_reader::find_with_unfinished(path)?;
         locations.extend(discovered.places);
@@ -49,8 +50,9 @@ pub fn load(
     }
     locations.sort();
     locations.dedup_by(|a, b| a.files == b.files && a.path == b.path);
-    let (mut copier, mut updated, mut is_cache_current) =
-        (ColumnCopier::new(&cache.results), ResultsCache::default(), true);
+    let mut copier = ColumnCopier::new(&cache.results);
+    let mut updated = ResultsCache::default();
+    let mut is_cache_current = true;
     // For each column without a start time, the timestamp of its directory.
     let mut undated = BTreeMap::new();
     for location in &locations {
@@ -67,8 +69,8 @@ pub fn load(
                 }
                 None => {
                     let runs = read_runs(location, locations.len() == 1, now)?;
-                    let (has_time, warning_count) =
-                        (runs.iter().all(|run| run.started.is_some()), warnings.len());
+                    let has_time = runs.iter().all(|run| run.started.is_some());
+                    let warning_count = warnings.len();
                     // Do not cache an unfinished Multibeam run: it may die or be resumed without its result files
                     // changing.
                     let targets = || runs.iter().flat_map(|run| &run.targets);

@@ -25,7 +25,8 @@ pub(crate) fn detect_renames(runs: &[&ColumnResults], results: &Results) -> Rena
     let runs = Vec::from_iter(
         runs.iter().filter(|run| run.metadata.is_some() && specs(run).next().is_some()),
     );
-    let (mut renames, mut later_names) = (Renames::default(), BTreeSet::new());
+    let mut renames = Renames::default();
+    let mut later_names = BTreeSet::new();
     for (new, old) in runs.iter().zip(runs.iter().skip(1)) {
         later_names.extend(specs(new).map(|cell| cell.test));
         let mut removed_and_added = [only_in(old, new, results), only_in(new, old, results)];

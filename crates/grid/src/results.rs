@@ -378,7 +378,8 @@ impl<'a> ColumnCopier<'a> {
             let cells = copied.collect();
             let [filtered, pending] =
                 [run.filtered, run.pending].map(|text| self.copy_text(text, destination));
-            let (column, filters) = (run.column.clone(), run.filters.clone());
+            let column = run.column.clone();
+            let filters = run.filters.clone();
             destination.columns.push(ColumnResults {
                 column,
                 cells,

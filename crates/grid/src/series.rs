@@ -270,7 +270,8 @@ fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) ->
 impl<'a> Row<'a> {
     /// A row without results, which is what [`State::Untold`] means.
     fn new(texts: &'a Results, name: TextId, occurrence: u32, runs: usize) -> Self {
-        let (name, cells) = (texts.text(name), vec![None; runs]);
+        let name = texts.text(name);
+        let cells = vec![None; runs];
         Self {
             name,
             occurrence,

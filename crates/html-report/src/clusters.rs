@@ -127,8 +127,9 @@ impl ClusterBreakdown {
             let sum = |count_of: fn(&ClusterRow) -> u32| {
                 others().map(|row| u64::from(count_of(row))).sum::<u64>()
             };
-            let (failed_here, failed_elsewhere, ran_elsewhere) =
-                (u64::from(row.failed), sum(|row| row.failed), sum(ClusterRow::executed_count));
+            let failed_here = u64::from(row.failed);
+            let failed_elsewhere = sum(|row| row.failed);
+            let ran_elsewhere = sum(ClusterRow::executed_count);
             // Add one to the other clusters' failures, so that a few passes there do not look like a perfect record.
             let stands_out = failed_here * ran_elsewhere
                 >= MIN_FAILURE_RATE_RATIO

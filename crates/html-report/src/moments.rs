@@ -43,7 +43,8 @@ pub(crate) fn find_outages<'a>(
     while start < specs.len() {
         match longest_failing_prefix(&specs[start..]) {
             Some((failed, ended)) => {
-                let (from, to) = (specs[start].0, specs[start + ended - 1].0);
+                let from = specs[start].0;
+                let to = specs[start + ended - 1].0;
                 let passed_outside = passed - (ended - failed);
                 if to - from >= MIN_OUTAGE_NANOS
                     && passed_outside >= MIN_OUTSIDE_PASSES_PER_FAILURE * failed
@@ -61,7 +62,8 @@ pub(crate) fn find_outages<'a>(
 /// Finds the longest prefix of `specs` that starts and ends with a failure and has few passes. Each spec is
 /// `(end time, has failed)`. Returns the prefix's number of failures and its length.
 fn longest_failing_prefix(specs: &[(i64, bool)]) -> Option<(usize, usize)> {
-    let (mut failed, mut best) = (0, None);
+    let mut failed = 0;
+    let mut best = None;
     for (index, (_, has_failed)) in specs.iter().enumerate() {
         let ended = index + 1;
         failed += usize::from(*has_failed);

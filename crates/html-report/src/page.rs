@@ -47,7 +47,8 @@ type FailureLinks<'a> = BTreeMap<&'a str, String>;
 /// Renders the HTML report of a run.
 pub fn render_report(run: &ReportInput) -> String {
     let ReportInput { summary, plugins, by_cluster, .. } = run;
-    let (causes, targets) = (run.results.failure_groups(), &run.results.targets);
+    let causes = run.results.failure_groups();
+    let targets = &run.results.targets;
     let ran =
         Vec::from_iter(targets.iter().map(|target| executions(target, MAX_LINKS / targets.len())));
     let mut links = FailureLinks::new();
@@ -56,7 +57,9 @@ pub fn render_report(run: &ReportInput) -> String {
     {
         links.entry(&test.name).or_insert_with(|| format!("#{}", targets[*target].anchor(test)));
     }
-    let (name, losses, empty) = (&display_name(run), losses::section(run, summary), html! {});
+    let name = &display_name(run);
+    let losses = losses::section(run, summary);
+    let empty = html! {};
     let (certificate_line, certificate_section, certificate_footnote) =
         if certificate::is_certification_run(run) {
             (empty.clone(), certificate::section(run, &links), empty)

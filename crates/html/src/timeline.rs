@@ -274,8 +274,8 @@ impl Row<'_> {
     fn draw_plan(&self, width: u64) -> Markup {
         let mut paths = [String::new(), String::new()];
         for (index, planned) in self.planned.iter().enumerate() {
-            let (from, to) =
-                (tenths_of_second(planned.start), tenths_of_second(planned.end).min(width));
+            let from = tenths_of_second(planned.start);
+            let to = tenths_of_second(planned.end).min(width);
             if from < to {
                 let _ = write!(paths[index % 2], "M{from} {PLAN_LINE_Y}h{}", to - from);
             }

@@ -51,9 +51,11 @@ pub(crate) async fn extract_binaries(
     check_platform(image, name, config, scratch).await?;
     let binaries = [E2E_TEST, KUBECTL].map(|binary| (binary, format!("{BIN_DIR}/{binary}")));
     let total = layers.iter().map(|layer| layer.size).sum();
-    let (mut downloaded, mut listings, mut blobs) = (0, Vec::new(), Vec::new());
-    let (mut unpack_budget, mut lookup_budget) =
-        (UnpackBudget::new(MAX_SUITE_LAYER_BYTES), MAX_LOOKUP_BYTES);
+    let mut downloaded = 0;
+    let mut listings = Vec::new();
+    let mut blobs = Vec::new();
+    let mut unpack_budget = UnpackBudget::new(MAX_SUITE_LAYER_BYTES);
+    let mut lookup_budget = MAX_LOOKUP_BYTES;
     let mut find = |listings: &[Layer], path: &str| {
         let location =
             layers::find_file(listings, listings.len() == layers.len(), path, &mut lookup_budget);

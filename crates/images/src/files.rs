@@ -95,7 +95,8 @@ impl FileSlice {
     }
 
     pub(crate) fn digest(&self) -> io::Result<Digest> {
-        let (mut hash, mut reader) = (Sha256::new(), self.reader());
+        let mut hash = Sha256::new();
+        let mut reader = self.reader();
         let mut buffer = vec![0; 1 << 16];
         loop {
             match reader.read(&mut buffer)? {

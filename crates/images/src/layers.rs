@@ -56,7 +56,8 @@ enum EntryLookup<'a> {
 impl Layer {
     /// Reads the list of entries from a layer's tar archive, which may be compressed.
     pub(crate) fn read(packed: impl Read, budget: &mut UnpackBudget) -> io::Result<Self> {
-        let (mut layer, mut entry_indexes) = (Self::default(), 0..);
+        let mut layer = Self::default();
+        let mut entry_indexes = 0..;
         budget.unpack(packed, |archive, budget| {
             walk_tar(archive, MAX_HEADER_BYTES, |entry| {
                 budget.count_entry(&entry)?;

@@ -273,7 +273,8 @@ impl ImageLayout {
             return Err(self.limit_error(format_args!("at most {MAX_IMAGES} images")));
         }
         // Images share layers, so cache the digests in order to hash each layer only once.
-        let (mut digests, mut config_bytes) = (BTreeMap::new(), 0);
+        let mut digests = BTreeMap::new();
+        let mut config_bytes = 0;
         for saved in entries {
             let failed = |error| ImageError::malformed(&self.name, error);
             let config = self.files.open(&saved.config).map_err(failed)?;

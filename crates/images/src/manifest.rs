@@ -112,7 +112,9 @@ impl Platform {
     /// Reads `linux/arm64` or `linux/arm/v7`.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split('/').map(str::to_owned);
-        let (os, architecture, variant) = (parts.next()?, parts.next()?, parts.next());
+        let os = parts.next()?;
+        let architecture = parts.next()?;
+        let variant = parts.next();
         let is_valid = !os.is_empty() && !architecture.is_empty() && parts.next().is_none();
         is_valid.then_some(Self { os, architecture, variant })
     }

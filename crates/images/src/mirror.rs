@@ -140,8 +140,8 @@ pub async fn mirror_release(
     tag: &str,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
 ) -> Result<Vec<MirrorOutcome>, ImageError> {
-    let (access, planned) =
-        (RegistryAccess::from_environment(), plan_copies(request.images, request.to)?);
+    let access = RegistryAccess::from_environment();
+    let planned = plan_copies(request.images, request.to)?;
     copy_all(&access, request, planned, Some((source, tag)), &on_event).await
 }
 
@@ -164,13 +164,16 @@ pub async fn mirror_planned(
             .insert(&entry.to, &entry.image)
             .filter(|other| **other != entry.image)
         {
-            let (first, second, name) = (other.clone(), entry.image.clone(), entry.to.clone());
+            let first = other.clone();
+            let second = entry.image.clone();
+            let name = entry.to.clone();
             return Err(ImageError::SameName { first, second, name });
         }
         let registry = names::parse_image(&entry.to)?.registry().to_owned();
         by_registry.entry(registry).or_default().push(entry.clone());
     }
-    let (access, mut outcomes) = (RegistryAccess::from_environment(), Vec::new());
+    let access = RegistryAccess::from_environment();
+    let mut outcomes = Vec::new();
     for (registry, planned) in by_registry {
         let to = MirrorTarget::Registry(registry);
         let request = MirrorRequest { images: &[], from, to: &to, platforms, cache };
@@ -226,8 +229,8 @@ async fn copy_all(
 pub fn images_in(path: &Path, cache: &Path) -> Result<Vec<String>, ImageError> {
     let scratch = LockedTempDir::new(&cache.join("mirror"))?;
     let layout = ImageLayout::open(path, scratch.path())?;
-    let (names, mut seen) =
-        (layout.images().iter().flat_map(LayoutImage::full_names), BTreeSet::new());
+    let names = layout.images().iter().flat_map(LayoutImage::full_names);
+    let mut seen = BTreeSet::new();
     Ok(names.filter(|name| seen.insert(name.clone())).collect())
 }
 

@@ -38,7 +38,8 @@ pub(crate) fn parse_image(text: &str) -> Result<Reference, ImageError> {
     if text.starts_with('[') {
         let (host, rest) = text.split_once('/').ok_or_else(invalid)?;
         let rest = Reference::try_from(format!("localhost/{rest}")).map_err(|_| invalid())?;
-        let (host, repository) = (host.to_owned(), rest.repository().to_owned());
+        let host = host.to_owned();
+        let repository = rest.repository().to_owned();
         return Ok(match (rest.tag(), rest.digest()) {
             (_, Some(digest)) => Reference::with_digest(host, repository, digest.to_owned()),
             (tag, None) => {
@@ -85,7 +86,8 @@ pub(crate) fn name_in_mirror(image: &Reference, mirror: &str) -> Reference {
     };
     let full_path = format!("{mirror}/{path}");
     let (host, repository) = full_path.split_once('/').unwrap_or((&full_path, ""));
-    let (host, repository) = (host.to_owned(), repository.to_owned());
+    let host = host.to_owned();
+    let repository = repository.to_owned();
     match (image.tag(), image.digest()) {
         (Some(tag), None) => Reference::with_tag(host, repository, tag.to_owned()),
         (Some(tag), Some(digest)) => {

@@ -65,7 +65,8 @@ impl Registry {
     pub(crate) async fn manifest(&self, image: &Reference) -> Result<Option<Manifest>, ImageError> {
         let types = [OCI_INDEX, DOCKER_INDEX, OCI_IMAGE, DOCKER_IMAGE].join(", ");
         let customize = |request: RequestBuilder| request.header(ACCEPT, &types);
-        let (path, scope) = (manifest_path(image), TokenScope::Pull(image.repository()));
+        let path = manifest_path(image);
+        let scope = TokenScope::Pull(image.repository());
         let pull = || async {
             let response = self.session.send(Method::GET, &path, scope, &customize).await?;
             let digest_header =
@@ -84,7 +85,8 @@ impl Registry {
                 Digest::from_content(&bytes).to_string()
             };
             if actual != expected {
-                let (what, expected) = (image.whole(), expected.to_owned());
+                let what = image.whole();
+                let expected = expected.to_owned();
                 return Err(ImageError::Digest { what, expected, found: actual });
             }
         }
@@ -184,7 +186,8 @@ impl Registry {
     ) -> Result<(), RegistryFailure> {
         let Some(pause) = retry_state.next_retry_delay(failure.kind) else { return Err(failure) };
         if pause >= LONG_PAUSE {
-            let (host, seconds) = (&self.session.host, pause.as_secs());
+            let host = &self.session.host;
+            let seconds = pause.as_secs();
             tracing::warn!("waiting {seconds} s for the registry {host}: {}", failure.message);
         }
         (self.session.access.sleep)(pause).await;
@@ -210,7 +213,8 @@ impl Registry {
         RegistryFailure { kind, message: why }: RegistryFailure,
     ) -> ImageError {
         let login_note = self.session.missing_login_note(image.repository());
-        let (registry, image) = (self.session.host.clone(), image.whole());
+        let registry = self.session.host.clone();
+        let image = image.whole();
         match kind {
             FailureKind::Unreachable | FailureKind::Timeout => {
                 ImageError::Unreachable { registry, why, is_tls_failure: false }

@@ -133,7 +133,8 @@ async fn find_in_registry(
     let (mut name, _) = name_and_cache_key(source, release)?;
     let mut reference = names::parse_image(&name)?;
     let registry = Registry::open(access, &reference).await?;
-    let (mut manifest, mut tags) = (registry.manifest(&reference).await?, Vec::new());
+    let mut manifest = registry.manifest(&reference).await?;
+    let mut tags = Vec::new();
     if manifest.is_none() {
         tags = registry.tags(&reference).await?;
     }
@@ -178,8 +179,8 @@ pub async fn fallback_patch_release(
     else {
         return Ok(None);
     };
-    let (cache, (name, key)) =
-        (SuiteCache::new(cache, requested), name_and_cache_key(source, suite_release)?);
+    let cache = SuiteCache::new(cache, requested);
+    let (name, key) = name_and_cache_key(source, suite_release)?;
     if has_exact_version && cache.by_name(&key).is_some() {
         return Ok(None);
     }

@@ -130,7 +130,8 @@ impl Read for LimitedDecompressor<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.content.read(buffer)?;
         let (packed, unpacked) = self.totals.get();
-        let (packed, unpacked) = (packed + self.packed.take(), unpacked + read as u64);
+        let packed = packed + self.packed.take();
+        let unpacked = unpacked + read as u64;
         self.totals.set((packed, unpacked));
         if unpacked > self.max_unpacked {
             return Err(limit_exceeded(format_args!(

@@ -149,8 +149,8 @@ impl FinishedCheckup {
             } else {
                 format!(" ({})", abbreviated_list(&unmet.nodes))
             };
-            let (summary, why) =
-                (format!("{}{node_suffix}", need.fault_description), unmet.proof.clone());
+            let summary = format!("{}{node_suffix}", need.fault_description);
+            let why = unmet.proof.clone();
             Some(Finding {
                 check: "probe",
                 severity,

@@ -210,7 +210,8 @@ fn add_suite_nodes(
 ) {
     for (&id, _) in run.sessions.iter().filter(|(_, session)| session.target == target) {
         for (process, ordinal, node) in run.counted_suite_nodes(id) {
-            let (state, payload) = (node.state, node.payload);
+            let state = node.state;
+            let payload = node.payload;
             let item = match ordinal {
                 SuiteNode::END => MergedEntry::FailedProcess { process, payload },
                 _ => MergedEntry::SuiteNode { process, state, payload },

@@ -342,7 +342,8 @@ impl<L: ReadLog> Node<L> {
     /// Whether a message proves that this node's disk once had entries that it lacks now, as an older copy of it would.
     /// Such a node has also forgotten votes, so it must stop.
     pub fn has_lost_entries(&self, received: &ReceivedMessage) -> bool {
-        let (raft, message) = (&self.raw_node.raft, &received.message);
+        let raft = &self.raw_node.raft;
+        let message = &received.message;
         let last = raft.raft_log.last_index();
         match message.get_msg_type() {
             // A heartbeat's commit index is at most what this node has acknowledged.
@@ -361,7 +362,8 @@ impl<L: ReadLog> Node<L> {
     /// Fails if a leader has another entry where this node has a committed one. Raft would reject its entries forever,
     /// and in the end replace this node's history with a snapshot.
     fn check_committed_entries(&self, message: &Message) -> NodeResult<()> {
-        let (raft, index) = (&self.raw_node.raft, message.index);
+        let raft = &self.raw_node.raft;
+        let index = message.index;
         // The term of an entry that is no longer in the log is 0.
         let differs =
             || raft.raft_log.term(index).is_ok_and(|own| ![0, message.log_term].contains(&own));

@@ -49,7 +49,8 @@ pub struct Failures<'a> {
 /// while the run is under way, if its files are from before a resume, and if a report is damaged.
 pub fn results_from_status(summary: &Summary<'_>, results: &Run) -> Option<Run> {
     let current = |index: usize| {
-        let (target, counts) = (results.targets.get(index)?, summary.targets[index].counts);
+        let target = results.targets.get(index)?;
+        let counts = summary.targets[index].counts;
         let SpecResultCounts { passed, failed, interrupted, .. } = target.counts();
         let is_stale = matches!(summary.state, RunState::Running | RunState::Died)
             && (passed, failed, interrupted) != (counts.passed, counts.failed, counts.interrupted);
@@ -164,7 +165,8 @@ impl<'a> Failures<'a> {
 
     /// The sections on failures and flakes, and the commands for all failures.
     pub fn blocks(&self) -> Vec<Block> {
-        let (groups, interrupted) = (self.groups(), self.summary.counts().interrupted as usize);
+        let groups = self.groups();
+        let interrupted = self.summary.counts().interrupted as usize;
         let failed = Vec::from_iter(BTreeSet::from_iter(
             rerunnable(self.results).map(|test| test.name.as_str()),
         ));
@@ -249,8 +251,10 @@ impl<'a> Failures<'a> {
 
     /// `failed` has the names of all specs that can be run again.
     fn card(&self, group: &FailureGroup<'_>, failed: &[&str]) -> Card {
-        let (tests, first) = (Vec::from_iter(group.by_test()), &group.failures[0]);
-        let (specs, outcome) = (count(tests.len(), "spec"), &first.attempt.outcome);
+        let tests = Vec::from_iter(group.by_test());
+        let first = &group.failures[0];
+        let specs = count(tests.len(), "spec");
+        let outcome = &first.attempt.outcome;
         let mut blocks = Vec::from_iter(group.cause.as_ref().map(cause_facts));
         let heading = match (&group.cause, &tests[..]) {
             (Some(cause), _) => {
@@ -313,7 +317,8 @@ impl<'a> Failures<'a> {
 
     /// The targets and clusters of one test's failures in a group, if there is a choice.
     pub(crate) fn whereabouts(&self, failures: &[Failure<'_>]) -> Vec<String> {
-        let (targets, Failure { test, attempt, .. }) = (&self.results.targets, failures[0]);
+        let targets = &self.results.targets;
+        let Failure { test, attempt, .. } = failures[0];
         let names = BTreeSet::from_iter(failures.iter().map(|failure| failure.target));
         let names = Vec::from_iter(names.into_iter().map(|index| targets[index].name.as_str()));
         let failing = targets

@@ -98,8 +98,8 @@ fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
     if summary.state == RunState::Cancelling {
         badges.push(Role::Warn, &format!("  {}", summary.state));
     }
-    let (elapsed, resumed) =
-        (short_duration(elapsed_between(summary.started, now)), resumed_suffix(summary.is_resumed));
+    let elapsed = short_duration(elapsed_between(summary.started, now));
+    let resumed = resumed_suffix(summary.is_resumed);
     let (full_time, brief_time) = match summary.state {
         RunState::Queued => {
             let full_time = format!("{} for {elapsed}", summary.state);

@@ -399,7 +399,8 @@ pub fn ending_activity(status: &RunStatus) -> Option<&'static str> {
 
 /// Describes how long a worker has been unresponsive, and when it times out.
 pub(crate) fn describe_unresponsiveness(silence: &UnresponsivePeriod, now: Timestamp) -> String {
-    let (since, until) = (elapsed_between(silence.since, now), elapsed_between(now, silence.until));
+    let since = elapsed_between(silence.since, now);
+    let until = elapsed_between(now, silence.until);
     format!("unresponsive for {}, times out in {}", short_duration(since), short_duration(until))
 }
 

@@ -12,7 +12,8 @@ pub fn elapsed_between(from: Timestamp, to: Timestamp) -> Duration {
 /// Formats an elapsed time as the prefix of a log line: `12.3s`, `4m12.3s`, `1h04m12s`.
 pub fn format_elapsed(time: Duration) -> String {
     let tenths = u64::try_from(time.as_millis() / 100).unwrap_or(u64::MAX);
-    let (secs, tenth) = (tenths / 10, tenths % 10);
+    let secs = tenths / 10;
+    let tenth = tenths % 10;
     match secs {
         0..60 => format!("{secs}.{tenth}s"),
         60..3_600 => format!("{}m{:02}.{tenth}s", secs / 60, secs % 60),

@@ -45,7 +45,8 @@ impl Measurement {
                 Some(part) => part.durations.push(timing),
                 None => {
                     bytes = timing.spec.len();
-                    let (source, labels) = (source.clone(), labels.clone());
+                    let source = source.clone();
+                    let labels = labels.clone();
                     parts.push(Self { source, at, labels, durations: vec![timing] });
                 }
             }

@@ -124,7 +124,8 @@ fn with_single_spaces(text: &str) -> Cow<'_, str> {
 
 /// The positions of the tags, including their brackets.
 fn tag_ranges(text: &str) -> impl Iterator<Item = Range<usize>> {
-    let (mut offset, mut last_tag_end) = (0, 0);
+    let mut offset = 0;
+    let mut last_tag_end = 0;
     std::iter::from_fn(move || {
         loop {
             let open = offset + text[offset..].find('[')?;
@@ -169,7 +170,8 @@ fn split_trailing_brackets(text: &str) -> Option<(&str, &str)> {
             b']' => depth += 1,
             _ if depth == 0 => return None,
             b'[' if depth == 1 => {
-                let (before, list) = (&text[..at], &text[at + 1..text.len() - 1]);
+                let before = &text[..at];
+                let list = &text[at + 1..text.len() - 1];
                 return before.ends_with(' ').then(|| (before.trim_end(), list));
             }
             b'[' => depth -= 1,

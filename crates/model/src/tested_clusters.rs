@@ -54,7 +54,8 @@ impl TestedClusters {
         match self.clusters.iter_mut().find(is_same) {
             Some(known) => known.sessions.extend(sessions),
             None => {
-                let (identity, sessions) = (identity.clone(), BTreeSet::from_iter(sessions));
+                let identity = identity.clone();
+                let sessions = BTreeSet::from_iter(sessions);
                 self.clusters.push(TestedCluster { cluster, identity, sessions });
             }
         }

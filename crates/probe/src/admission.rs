@@ -158,7 +158,8 @@ fn collect_unowned(
         }
         Value::Array(elements) => {
             for item in elements {
-                let (field, owners) = (item_field(field, item), item_owners(owners, item));
+                let field = item_field(field, item);
+                let owners = item_owners(owners, item);
                 if owners.is_empty() {
                     record_change(field, None, changes);
                 } else {

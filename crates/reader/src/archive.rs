@@ -56,7 +56,8 @@ pub fn visit_archive_files(
         .clamp(RATIO_EXEMPT_BYTES, MAX_ARCHIVE_BYTES);
     let mut zip =
         ZipArchive::new(BufReader::new(&file)).map_err(|error| corrupt_error(error.into()))?;
-    let (count, mut bytes) = (zip.len(), 0_u64);
+    let count = zip.len();
+    let mut bytes = 0_u64;
     let mut central_directory_end = zip.central_directory_start();
     for index in 0..count {
         let entry = zip.by_index(index).map_err(|error| corrupt_error(error.into()))?;

@@ -61,7 +61,8 @@ impl Attempt {
 
     /// The step at which it failed, and the nanoseconds that it spent there.
     pub fn failed_step(&self) -> Option<(&str, i64)> {
-        let (text, at) = (self.text.as_ref()?, self.failed_at?);
+        let text = self.text.as_ref()?;
+        let at = self.failed_at?;
         let step = &text.steps[text.step_at(at)?];
         Some((&step.text, at.saturating_sub(step.at)))
     }

@@ -68,7 +68,8 @@ impl TargetRunStatus {
         status: ReportedRunStatus,
         outcomes: impl IntoIterator<Item = (&'a Outcome, bool)>,
     ) -> Self {
-        let (mut has_failed, mut has_run) = (false, false);
+        let mut has_failed = false;
+        let mut has_run = false;
         for (outcome, is_test) in outcomes {
             has_failed |= outcome.failed() == Some(true);
             has_run |= is_test && outcome.failed().is_some();

@@ -103,8 +103,8 @@ pub fn read_from_memory(name: &str, report: &MemorySource) -> Result<Run, ReadEr
     ginkgo::read_memory(report, &mut content)
         .map_err(|error| ReadError::file(Path::new(name), error))?;
     let tests = merge_tests(content.take_tests(), Vec::new());
-    let (name, FileResults { suites, roster, started, reported_status, .. }) =
-        (name.to_owned(), content);
+    let name = name.to_owned();
+    let FileResults { suites, roster, started, reported_status, .. } = content;
     let mut target =
         TargetRun { name: name.clone(), tests, suites, roster, started, ..TargetRun::default() };
     target.end = target.status_with(reported_status);
@@ -176,7 +176,8 @@ impl RunLocation {
         targets.iter_mut().for_each(|target| {
             target.end = TargetRunStatus::Incomplete(IncompleteReason::Unreadable)
         });
-        let (id, name) = (self.path.display().to_string(), self.run.clone());
+        let id = self.path.display().to_string();
+        let name = self.run.clone();
         Run {
             id,
             name,

@@ -58,7 +58,8 @@ pub fn assign_sort_times(inputs: &[RunSortInput<'_>]) -> Vec<RunSortTime> {
     }
     for mut runs in comparable_runs.into_values() {
         runs.sort();
-        let (mut latest_preceding, mut earliest_following) = (i64::MIN, i64::MAX);
+        let mut latest_preceding = i64::MIN;
+        let mut earliest_following = i64::MAX;
         for &(.., at) in &runs {
             if inputs[at].started.is_none() {
                 sort_times[at].time.0 =

@@ -64,8 +64,8 @@ impl AttemptText {
         let output = &report.captured_ginkgo_writer_output;
         let from = clamp_offset(output, attempt.output.start, 0);
         let output = &output[..clamp_offset(output, attempt.output.end, from)];
-        let ((steps, more_steps), (events, more_events)) =
-            (spec_steps(attempt), parse_printed_events(&output[from..]));
+        let (steps, more_steps) = spec_steps(attempt);
+        let (events, more_events) = parse_printed_events(&output[from..]);
         let mut log = spec_log(attempt, output, from);
         log.shrink(MAX_LOG);
         let mut printed = String::new();

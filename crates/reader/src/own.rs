@@ -324,7 +324,8 @@ impl RunResults {
         target: &TargetJson,
         observer: &mut dyn FnMut(&SpecSummary, &RawValue),
     ) -> Result<FileResults, ReadError> {
-        let (directory, mut content) = (self.directory.join(&target.dir), FileResults::default());
+        let directory = self.directory.join(&target.dir);
+        let mut content = FileResults::default();
         let missing = match self.open_target_file(target, REPORT_JSON) {
             Ok((file, _)) => {
                 let result = ginkgo::read(file, &target.sessions, &mut content, observer);

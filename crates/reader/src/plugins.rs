@@ -92,7 +92,8 @@ pub fn result_files(
     record: &PluginJson,
     node: &str,
 ) -> Result<Vec<PathBuf>, ReadError> {
-    let (mut files, directory) = (Vec::new(), plugin.join(PLUGIN_RESULTS_DIR).join(node));
+    let mut files = Vec::new();
+    let directory = plugin.join(PLUGIN_RESULTS_DIR).join(node);
     for entry in walk(&directory) {
         let entry = entry
             .map_err(WalkError::from)
@@ -141,7 +142,8 @@ fn read_file(
 /// Reads the results of a plugin in the directory of a target.
 pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
     let directory = target_dir.join(PLUGINS).join(&record.name);
-    let (mut content, mut error) = (FileResults::default(), None);
+    let mut content = FileResults::default();
+    let mut error = None;
     let file_error =
         |path: &Path, error| ReadError::file(path.strip_prefix(target_dir).unwrap_or(path), error);
     // Each test, with the nodes on which it has failed.
@@ -219,7 +221,8 @@ pub fn read_tests_and_status(
     run: &RunJson,
     target_dir: &Path,
 ) -> Result<(Vec<Test>, ReportedRunStatus), ReadError> {
-    let (mut tests, mut status) = (Vec::new(), ReportedRunStatus::Nothing);
+    let mut tests = Vec::new();
+    let mut status = ReportedRunStatus::Nothing;
     for record in read_plugin_records(target_dir)? {
         let results = read(target_dir, &record);
         if let Some(error) = results.error.filter(|_| record.has_complete_results()) {

@@ -134,7 +134,8 @@ impl Search<'_> {
             || files.iter().any(|file| {
                 !is_outside_any_run_dir || is_kubernetes_result_name(&file_name_lossy(file))
             });
-        let (mut has_runs, mut has_results) = (false, false);
+        let mut has_runs = false;
+        let mut has_results = false;
         for subdirectory in &directories {
             let child_has_results = self.search_directory(subdirectory, depth + 1, in_run)?;
             has_results |= child_has_results;

@@ -140,7 +140,8 @@ pub fn classify_history(
         |at: usize| outages.iter().all(|outage| at < outage.first || at >= outage.end);
     let outside_outages = || history.iter().enumerate().filter(|(at, _)| is_outside_outages(*at));
     let flaky = || outside_outages().filter(|(_, result)| **result != CountedResult::Passed);
-    let (flakes, results) = (flaky().count(), outside_outages().count());
+    let flakes = flaky().count();
+    let results = outside_outages().count();
     let trailing_failures =
         history.iter().rev().take_while(|result| **result == CountedResult::Failed).count();
     let trend = match outages.last() {
@@ -173,7 +174,8 @@ struct Outage {
 /// All periods of consistent failure in `history`, which is ordered oldest first.
 fn outages(history: &[CountedResult], thresholds: &TrendThresholds) -> Vec<Outage> {
     let mut periods: Vec<Outage> = Vec::new();
-    let (mut failures, mut passes) = (0, 0);
+    let mut failures = 0;
+    let mut passes = 0;
     let mut is_ongoing = false;
     for (at, result) in history.iter().enumerate() {
         (failures, passes) = match result {

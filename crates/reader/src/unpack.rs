@@ -30,7 +30,9 @@ const MAX_FILES: u64 = 1_000_000;
 /// Whether a file is an archive that may contain Multibeam runs, or a history of other tools' runs. Such an archive must
 /// be unpacked before its runs can be read.
 pub(crate) fn may_have_runs(archive: &Path) -> bool {
-    let (mut has_run, mut has_archive, mut run_names) = (false, false, BTreeSet::new());
+    let mut has_run = false;
+    let mut has_archive = false;
+    let mut run_names = BTreeSet::new();
     let mut inspect = |path: &str, _: &mut dyn Read| {
         has_run |= is_run_marker_file(path);
         has_archive |= has_archive_extension(path);

@@ -180,6 +180,7 @@ fn overlapping<'a>(
     ranges: &'a [Range<usize>],
     span: &Range<usize>,
 ) -> impl Iterator<Item = &'a Range<usize>> + use<'a> {
-    let (first, end) = (ranges.partition_point(|range| range.end <= span.start), span.end);
+    let first = ranges.partition_point(|range| range.end <= span.start);
+    let end = span.end;
     ranges[first..].iter().take_while(move |range| range.start < end)
 }

@@ -33,9 +33,12 @@ pub(crate) struct Token<'a> {
 
 /// Visits all keys and values. It does not check the syntax.
 pub(crate) fn visit_tokens(json: &[u8], mut visit: impl FnMut(Token<'_>)) {
-    let (mut path, mut offset, mut is_key) = (Vec::<Level<'_>>::new(), 0, false);
+    let mut path = Vec::<Level<'_>>::new();
+    let mut offset = 0;
+    let mut is_key = false;
     while let Some(byte) = json.get(offset).filter(|_| path.len() <= MAX_DEPTH) {
-        let (start, key) = (offset, path.last().map_or("", |level| level.key));
+        let start = offset;
+        let key = path.last().map_or("", |level| level.key);
         offset += 1;
         match byte {
             b'{' | b'[' => {

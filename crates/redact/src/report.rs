@@ -36,7 +36,8 @@ impl SecretCleaner<'_> {
         let mut edits: Vec<Edit> = Vec::new();
         // Redaction changes the length of a spec's output, so the timeline's offsets into it must be adjusted
         // afterwards. Both collections identify a spec by the position of its opening brace in the JSON.
-        let (mut shifts, mut offsets) = (BTreeMap::new(), Vec::new());
+        let mut shifts = BTreeMap::new();
+        let mut offsets = Vec::new();
         // The position of the current event, if it is the start or end of a Ginkgo node. The `Message` of such an event
         // is the node's name, and must not change.
         let mut node_event_start = None;
@@ -86,7 +87,8 @@ struct OffsetShifts(Vec<(Range<usize>, usize)>);
 
 impl OffsetShifts {
     fn new(edits: &[Edit]) -> Self {
-        let (mut old_end, mut new_end) = (0, 0);
+        let mut old_end = 0;
+        let mut new_end = 0;
         let shifts = edits.iter().map(|(old, new)| {
             new_end += old.start - old_end + new.len();
             old_end = old.end;

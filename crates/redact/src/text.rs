@@ -24,7 +24,8 @@ pub(crate) fn apply_edits(text: &[u8], mut edits: Vec<Edit>) -> Cow<'_, [u8]> {
         return text.into();
     }
     edits.sort_by_key(|(old, _)| old.start);
-    let (mut out, mut copied) = (Vec::with_capacity(text.len()), 0);
+    let mut out = Vec::with_capacity(text.len());
+    let mut copied = 0;
     for (old, new) in edits {
         if old.start >= copied {
             out.extend_from_slice(&text[copied..old.start]);
@@ -58,7 +59,8 @@ impl SecretCleaner<'_> {
         mut to: impl Write,
         context: RedactionContext,
     ) -> io::Result<bool> {
-        let (mut text, mut had_secret) = (Vec::new(), false);
+        let mut text = Vec::new();
+        let mut had_secret = false;
         loop {
             let is_last =
                 (from.by_ref().take(CHUNK_BYTES).read_to_end(&mut text)? as u64) < CHUNK_BYTES;

@@ -38,7 +38,8 @@ fn visit(document: &mut Document<'_>) {
     let xml = document.source;
     // The parser splits text at entity references such as `&amp;`, which may be inside a secret. So redact all the text
     // between two pieces of markup as one span.
-    let (mut element, mut text_start) = ("", 0);
+    let mut element = "";
+    let mut text_start = 0;
     walk(xml, |event, span| {
         if matches!(event, Event::Text(_) | Event::GeneralRef(_)) {
             return;
@@ -73,8 +74,8 @@ fn redact_tag<'a>(document: &mut Document<'a>, span: Range<usize>) -> &'a str {
     while let Some(open) = memchr::memchr2(b'"', b'\'', &xml[offset..]).map(|next| offset + next)
         && let Some(length) = memchr::memchr(xml[open], &xml[open + 1..])
     {
-        let (name, value) =
-            (words(offset..open).next_back().unwrap_or(""), open + 1..open + 1 + length);
+        let name = words(offset..open).next_back().unwrap_or("");
+        let value = open + 1..open + 1 + length;
         offset = value.end + 1;
         document.redact_span(value.clone(), classify_value(name, &xml[value]));
     }

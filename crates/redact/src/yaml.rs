@@ -36,9 +36,11 @@ impl SecretCleaner<'_> {
 
 /// Walks the YAML document, and redacts each scalar and comment.
 fn visit(document: &mut Document<'_>, yaml: &str) {
-    let (mut path, mut last_end) = (Vec::<Level>::new(), 0);
+    let mut path = Vec::<Level>::new();
+    let mut last_end = 0;
     // The parser reports character offsets. Scalars arrive in source order, so convert to bytes incrementally.
-    let (mut chars, mut bytes) = (0, 0);
+    let mut chars = 0;
+    let mut bytes = 0;
     let mut byte_offset = |char_index: usize| {
         let more = yaml[bytes..].chars().take(char_index.saturating_sub(chars));
         bytes += more.map(char::len_utf8).sum::<usize>();

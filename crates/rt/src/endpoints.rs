@@ -197,7 +197,8 @@ impl Endpoints {
 
     /// The indexes of all servers, starting with the one in use.
     pub(crate) fn indexes_from_current(&self) -> impl Iterator<Item = usize> + use<> {
-        let (current, count) = (self.current_index(), self.servers.len());
+        let current = self.current_index();
+        let count = self.servers.len();
         (0..count).map(move |offset| (current + offset) % count)
     }
 
@@ -262,7 +263,8 @@ impl Endpoints {
         };
         match self.servers.iter().position(is_usable_leader) {
             Some(server_index) => {
-                let (from, to) = (channel_id.server_index, server_index);
+                let from = channel_id.server_index;
+                let to = server_index;
                 let _ =
                     self.current.compare_exchange(from, to, Ordering::Relaxed, Ordering::Relaxed);
             }
@@ -303,7 +305,8 @@ impl Service<Request<Body>> for Endpoints {
             self.ready = Some(current);
         }
         let Some((channel_id, channel)) = &mut self.ready else { return Poll::Pending };
-        let (channel_id, ready) = (*channel_id, channel.poll_ready(cx));
+        let channel_id = *channel_id;
+        let ready = channel.poll_ready(cx);
         if let Poll::Ready(Err(_)) = ready {
             self.ready = None;
             self.on_unreachable(channel_id);

@@ -109,7 +109,8 @@ const SCHEME: &str = "multibeam://";
 impl Identity {
     /// The subject alternative name for this holder.
     pub(crate) fn to_uri(&self) -> String {
-        let (role, kind) = (self.role, self.role.kind());
+        let role = self.role;
+        let kind = self.role.kind();
         format!("{SCHEME}role/{role}/{kind}/{}", percent_encode(&self.name))
     }
 
@@ -121,7 +122,9 @@ impl Identity {
         let parse = || {
             let mut parts = uri.strip_prefix(SCHEME)?.strip_prefix("role/")?.split('/');
             let role: Role = parts.next()?.parse().ok()?;
-            let (kind, name, rest) = (parts.next()?, percent_decode(parts.next()?)?, parts.next());
+            let kind = parts.next()?;
+            let name = percent_decode(parts.next()?)?;
+            let rest = parts.next();
             (kind == role.kind() && !name.is_empty() && rest.is_none())
                 .then_some(Self { role, name })
         };

@@ -30,7 +30,8 @@ pub enum Stranger {
 /// If it does not, or if that cannot be told.
 pub async fn require_same_user(stream: &TcpStream) -> Result<(), Stranger> {
     let find = async {
-        let (client, server) = (stream.peer_addr()?, stream.local_addr()?);
+        let client = stream.peer_addr()?;
+        let server = stream.local_addr()?;
         tokio::task::spawn_blocking(move || find_owner(client, server)).await?
     };
     match find.await.map_err(|error| Stranger::Unknown(error.to_string()))? {
@@ -62,7 +63,8 @@ fn owner_in_row(row: &str, ends: [(IpAddr, u16); 2]) -> Option<u32> {
     if parse_end(columns.next()?)? != ends[0] || parse_end(columns.next()?)? != ends[1] {
         return None;
     }
-    let (user, inode) = (columns.nth(4)?, columns.nth(1)?);
+    let user = columns.nth(4)?;
+    let inode = columns.nth(1)?;
     // A socket that its process has closed has no inode, and is listed as root's.
     user.parse().ok().filter(|_| inode != "0")
 }

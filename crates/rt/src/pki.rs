@@ -67,7 +67,8 @@ pub enum PkiError {
 /// # Errors
 /// If there is a CA already, or a file cannot be written.
 pub fn make_ca(dir: &Path, validity: Duration) -> Result<(), PkiError> {
-    let (certificate_path, key_path) = (dir.join(AUTHORITY_CERTIFICATE), dir.join(AUTHORITY_KEY));
+    let certificate_path = dir.join(AUTHORITY_CERTIFICATE);
+    let key_path = dir.join(AUTHORITY_KEY);
     refuse_existing(&[&certificate_path, &key_path])?;
     fs::create_dir_all(dir).map_err(io_error("create", dir))?;
     let key = KeyPair::generate()?;

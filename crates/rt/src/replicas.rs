@@ -224,7 +224,8 @@ impl Replicas {
     where
         F: Future<Output = Result<T, Status>>,
     {
-        let (started, mut rounds) = (Instant::now(), 0);
+        let started = Instant::now();
+        let mut rounds = 0;
         let indexes = || self.endpoints.indexes_from_current();
         let mut servers = Vec::from_iter(indexes().map(|_| ServerAttempts::default()));
         let mut outage_entry = OutageEntry { health: &self.health, written: None };

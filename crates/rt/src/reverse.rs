@@ -256,7 +256,8 @@ impl ReverseConnector {
 
     /// Passes a connection to the server. `None` if the server has stopped.
     async fn serve(&self, stream: impl Io, client: &Identity) -> Option<SpareHandle> {
-        let ((used_tx, used), (open, dropped)) = (oneshot::channel(), oneshot::channel());
+        let (used_tx, used) = oneshot::channel();
+        let (open, dropped) = oneshot::channel();
         let spare = Some(SpareState { used: used_tx, dropped });
         let opened = ReverseConnection { io: Box::new(stream), client: client.clone(), spare };
         self.opened.send(opened).await.ok()?;

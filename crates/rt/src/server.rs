@@ -40,7 +40,8 @@ where
 {
     let service = layers.layer(routes.prepare()).map_err(Into::into);
     let connections = connections.map(|connection| {
-        let (io, mut info) = (connection.map_err(Into::into)?, Extensions::new());
+        let io = connection.map_err(Into::into)?;
+        let mut info = Extensions::new();
         info.insert(io.connect_info());
         Ok(Connection { io: Box::new(io), info: ConnectionInfo(info) })
     });

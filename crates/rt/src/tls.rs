@@ -189,7 +189,8 @@ impl Security {
     /// Outside of a tokio runtime.
     pub fn dialer(&self, url: &str) -> Result<Dial, TlsError> {
         let _ = self.channel(url)?;
-        let (this, url) = (self.clone(), url.to_owned());
+        let this = self.clone();
+        let url = url.to_owned();
         Ok(Arc::new(move || this.channel(&url).expect("the same URL was accepted before")))
     }
 

@@ -207,11 +207,9 @@ mod tests {
         assert_eq!(headers.get("traceparent").map(|v| v.as_bytes()), Some(text.as_bytes()));
 
         let trace = |span: &Span| span.context().span().span_context().trace_id();
-        let (by_headers, by_text, alone) = (
-            tracing::info_span!("there"),
-            tracing::info_span!("there"),
-            tracing::info_span!("there"),
-        );
+        let by_headers = tracing::info_span!("there");
+        let by_text = tracing::info_span!("there");
+        let alone = tracing::info_span!("there");
         extract(&by_headers, &headers);
         set_parent_from_traceparent(&by_text, &text);
         set_parent_from_traceparent(&alone, "garbage");

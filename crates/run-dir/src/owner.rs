@@ -130,7 +130,8 @@ impl RunDirOwner {
     }
 
     fn new(directory: &RunDirectory, phase: Phase, stores_phase: bool, lock: Option<File>) -> Self {
-        let (directory, phase) = (directory.clone(), Mutex::new(phase));
+        let directory = directory.clone();
+        let phase = Mutex::new(phase);
         Self(Arc::new(Inner { directory, phase, stores_phase, lock }))
     }
 

@@ -43,7 +43,8 @@ impl ProwBuild {
         let object = |bytes: Option<&[u8]>| -> Result<Map<String, Value>, serde_json::Error> {
             bytes.map_or_else(|| Ok(Map::new()), serde_json::from_slice)
         };
-        let (started, finished) = (object(started)?, object(finished)?);
+        let started = object(started)?;
+        let finished = object(finished)?;
         let empty = Map::new();
         let metadata = finished.get("metadata").and_then(Value::as_object).unwrap_or(&empty);
         let text = |fields: &Map<String, Value>, key: &str| {

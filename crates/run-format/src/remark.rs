@@ -139,7 +139,8 @@ impl RunJson {
     /// Moves [`RemarkKind::NotRequested`] to `not_certifiable` if `is_required`, where it blocks certification, or else
     /// to `notes`, where it does not.
     pub fn require_certification_request(&mut self, is_required: bool) {
-        let (mut from, mut to) = (&mut self.not_certifiable, &mut self.notes);
+        let mut from = &mut self.not_certifiable;
+        let mut to = &mut self.notes;
         if is_required {
             std::mem::swap(&mut from, &mut to);
         }

@@ -138,7 +138,8 @@ fn read_contents(
     is_for_services: bool,
 ) -> RunFileAnalysis {
     let mut plugins = PluginList::default();
-    let (mut top_level_scalars, mut skips) = (Vec::new(), resolve::SkipsByTarget::new());
+    let mut top_level_scalars = Vec::new();
+    let mut skips = resolve::SkipsByTarget::new();
     let (parsed, diagnostics) =
         multibeam_document::parse_best_effort(&RUN_FILE_FORMAT, file_name, bytes, |root, sink| {
             let raw = RawRun { is_for_services, ..settings::run::read(root, mode, sink) };

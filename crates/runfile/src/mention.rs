@@ -99,15 +99,18 @@ impl ResourceMentions {
     /// Adds the resources that a target's suite names.
     pub(crate) fn add_suite(&mut self, target: &str, raw: &RawSuite, suite: &Suite) {
         if let Some(value) = &raw.binary {
-            let (target, path) = (target.to_owned(), suite.binary.clone());
+            let target = target.to_owned();
+            let path = suite.binary.clone();
             self.add(MentionedResource::Binary { target, path }, value.span);
         }
         if let (Some(value), Some(release)) = (&raw.release, &suite.release) {
-            let (target, release) = (target.to_owned(), release.clone());
+            let target = target.to_owned();
+            let release = release.clone();
             self.add(MentionedResource::Release { target, release }, value.span);
         }
         if let (Some(value), Some(sha256)) = (&raw.sha256, &suite.sha256) {
-            let (path, sha256) = (suite.binary.clone(), sha256.clone());
+            let path = suite.binary.clone();
+            let sha256 = sha256.clone();
             self.add(MentionedResource::Digest { path, sha256 }, value.span);
         }
         if let (Some(value), Some(path)) = (&raw.workdir, &suite.workdir) {

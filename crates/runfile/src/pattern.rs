@@ -31,7 +31,8 @@ pub(crate) struct PatternError {
 pub(crate) fn check(pattern: &str) -> Result<(), PatternError> {
     let (text, origin) = rewrite_go_syntax(pattern);
     let error = |span: &ast::Span, message: String| {
-        let (from, to) = (origin[span.start.offset], origin[span.end.offset]);
+        let from = origin[span.start.offset];
+        let to = origin[span.end.offset];
         Err(PatternError { start: from, length: to.saturating_sub(from).max(1), message })
     };
     let mut parser = ast::parse::ParserBuilder::new().octal(true).nest_limit(NEST_LIMIT).build();
@@ -185,7 +186,8 @@ fn rewrite_go_syntax(pattern: &str) -> (String, Vec<usize>) {
     let mut class_start: Option<usize> = None;
     let mut i = 0;
     while i < chars.len() {
-        let (c, next) = (chars[i], chars.get(i + 1).copied());
+        let c = chars[i];
+        let next = chars.get(i + 1).copied();
         match (c, next) {
             ('\\', Some('Q')) if class_start.is_none() => {
                 i += 2;

@@ -35,7 +35,8 @@ pub(crate) fn resolve(
 ) -> (RunFile, ResourceMentions, PluginList, SkipsByTarget) {
     let mut expander = TemplateExpander::new(sink);
     let mut state = ResolveState::default();
-    let (mut run, mut plugins) = (raw.run.clone(), raw.plugins.clone());
+    let mut run = raw.run.clone();
+    let mut plugins = raw.plugins.clone();
     if let Some(path_span) = raw.results_dir_span {
         state.mentions.add(MentionedResource::Results { path: run.results.dir.clone() }, path_span);
     }
@@ -130,7 +131,8 @@ fn resolve_target(
         state.mentions.add_suite(name.as_deref().unwrap_or_default(), raw_suite, suite);
     }
     let clusters = clusters::resolve(raw, target, row, state, expander);
-    let (template, name) = (target.name.as_ref()?, name?);
+    let template = target.name.as_ref()?;
+    let name = name?;
     let dir_name = match name::target_dir(&name) {
         Ok(dir) => dir,
         Err(reason) => {

@@ -184,7 +184,8 @@ pub fn ensure_no_other_host_writes(directory: &RunDirectory) -> Result<(), Error
     let Some(host) = other_writing_host(directory) else {
         return Ok(());
     };
-    let (run, host) = (directory.name(), sanitize_line(&host));
+    let run = directory.name();
+    let host = sanitize_line(&host);
     let resume =
         format_command(&["run", "--resume", &run, "--force"], RunAt::Here(directory.results()));
     Err(Error::input(format!("run {run} may be in progress on the host {host}")).hint(format!(
@@ -205,7 +206,8 @@ async fn wait_for_lock(
     try_lock: fn(&RunDirectory) -> std::io::Result<Option<RunDirOwner>>,
     notices: &Notices,
 ) -> Result<RunDirOwner, Error> {
-    let (path, run) = (directory.path(), directory.name());
+    let path = directory.path();
+    let run = directory.name();
     let mut notice_pending_since = Some(Instant::now());
     loop {
         if let Some(dir_lock) =

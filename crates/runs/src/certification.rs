@@ -133,7 +133,8 @@ pub fn covers_most_required_tests(
     count_specs: fn(&SpecsJson) -> u32,
     required_lists: &KnownCatalogs,
 ) -> Option<bool> {
-    let (specs, minor) = (target.specs.as_ref()?, suite_release(target)?.minor);
+    let specs = target.specs.as_ref()?;
+    let minor = suite_release(target)?.minor;
     let list = required_lists
         .get(minor)
         .or_else(|| required_lists.get(required_lists.newest_with_list()))?;

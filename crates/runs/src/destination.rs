@@ -163,9 +163,11 @@ fn replaceable_entries(
         for entry in walk(&root).min_depth(0).follow_root_links(false).contents_first(true) {
             let entry =
                 entry.map_err(|error| read_error(ErrorKind::Environment, &root, error.into()))?;
-            let (kind, path) = (entry.file_type(), entry.into_path());
+            let kind = entry.file_type();
+            let path = entry.into_path();
             let name = path.strip_prefix(copy).unwrap_or(&path);
-            let (twin, name) = (spare.join(name), name.to_string_lossy());
+            let twin = spare.join(name);
+            let name = name.to_string_lossy();
             if !(kind.is_dir() || kind.is_file() && twin.is_file()) {
                 return Err(OutputError::OnlyCopy(path).into());
             } else if kind.is_file() && !UNCHECKED_FILES.contains(&&*name) {

@@ -35,13 +35,15 @@ impl DiskStallMonitor {
     /// Starts watching the ledger of the run in a directory. A ledger that takes long to open counts as stalled. A
     /// ledger that has shut down has no progress counter, and does not.
     pub fn start(run_dir: &Path, notices: &Notices) -> Self {
-        let (ledger, (stall_sender, is_stalled)) =
-            (Arc::new(OnceLock::new()), watch::channel(false));
-        let (watched_ledger, notices, run_dir) =
-            (Arc::clone(&ledger), notices.clone(), run_dir.to_owned());
+        let ledger = Arc::new(OnceLock::new());
+        let (stall_sender, is_stalled) = watch::channel(false);
+        let watched_ledger = Arc::clone(&ledger);
+        let notices = notices.clone();
+        let run_dir = run_dir.to_owned();
         let task = TaskGroup::new();
         task.spawner().spawn("disk watch", async move {
-            let (mut last_progress, mut idle_checks) = (None, 0);
+            let mut last_progress = None;
+            let mut idle_checks = 0;
             loop {
                 tokio::time::sleep(CHECK_INTERVAL).await;
                 let progress = watched_ledger.get().map(LedgerHandle::progress_counter);
@@ -68,7 +70,8 @@ impl DiskStallMonitor {
 
     /// Opens the ledger on a detached thread, so that a stalled disk cannot keep the process from exiting.
     pub async fn open_ledger(&self, path: &Path) -> Result<LedgerHandle, Error> {
-        let (path, runtime) = (path.to_owned(), tokio::runtime::Handle::current());
+        let path = path.to_owned();
+        let runtime = tokio::runtime::Handle::current();
         let (sender, receiver) = oneshot::channel();
         let open = move || {
             let _runtime = runtime.enter();

@@ -69,7 +69,8 @@ impl Download<Chunk> {
     pub(super) fn of_file(results: &ResultsClient<Endpoints>, request: FetchRequest) -> Self {
         let results = results.clone();
         Self::new(Box::new(move || {
-            let (mut results, request) = (results.clone(), request.clone());
+            let mut results = results.clone();
+            let request = request.clone();
             async move { Ok(results.fetch(request).await?.into_inner().boxed()) }.boxed()
         }))
     }
@@ -86,7 +87,8 @@ impl Download<FollowResponse> {
     ) -> Result<Self, Status> {
         let results = results.clone();
         let mut download = Self::new(Box::new(move || {
-            let (mut results, request) = (results.clone(), request.clone());
+            let mut results = results.clone();
+            let request = request.clone();
             async move { Ok(results.follow(request).await?.into_inner().boxed()) }.boxed()
         }));
         download.stream = Some(((download.open)().await?, Instant::now()));
@@ -104,7 +106,8 @@ impl<T: Part> Download<T> {
     /// # Errors
     /// When no server continues the download, or a file has changed since its first part was delivered.
     pub async fn message(&mut self) -> Result<Option<T>, Status> {
-        let (mut retries, mut reason) = (0, None::<Status>);
+        let mut retries = 0;
+        let mut reason = None::<Status>;
         loop {
             let error = match self.next_new_message().await {
                 Ok(message) => return Ok(message),

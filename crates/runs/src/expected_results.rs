@@ -94,7 +94,8 @@ pub fn with_start_failure(expected: ExpectedResults, error: &Error) -> ExpectedR
 
 /// The record of an earlier run, for a run of the same job that starts now.
 pub fn renewed(earlier: ExpectedResults) -> ExpectedResults {
-    let (created, pipeline) = (now_as_go_time(), ci_pipeline_id());
+    let created = now_as_go_time();
+    let pipeline = ci_pipeline_id();
     ExpectedResults { created, pipeline, not_started_reason: None, ..earlier }
 }
 

@@ -105,7 +105,8 @@ fn claim_build(builds: &Path, metadata: &ExportMetadata) -> Result<PathBuf, Erro
     let mut build = metadata.clone();
     loop {
         let directory = builds.join(testgrid::build_number(&build));
-        let (path, started) = (directory.join("started.json"), testgrid::started_json(&build)?);
+        let path = directory.join("started.json");
+        let started = testgrid::started_json(&build)?;
         if exported_run(&directory).as_ref() == Some(&metadata.run) {
             write_creating_dirs(&path, |out| Ok(out.write_all(&started)?))?;
             return Ok(directory);

@@ -96,7 +96,8 @@ pub async fn fetch_all_result_files(
     run: &str,
     directory: &Path,
 ) -> Result<RunJson, FetchError> {
-    let (phase, owner) = (Phase::Active(Activity::Running), RunDirOwner::unlocked(directory));
+    let phase = Phase::Active(Activity::Running);
+    let owner = RunDirOwner::unlocked(directory);
     Ok(fetch_into_run_dir(results, run, &phase, &owner).await?.full)
 }
 
@@ -116,7 +117,8 @@ pub async fn fetch_into_run_dir(
     phase: &Phase,
     dir_lock: &RunDirOwner,
 ) -> Result<RunSummaries, FetchError> {
-    let (summary, directory) = (fetch_summary(results, run).await?, dir_lock.path());
+    let summary = fetch_summary(results, run).await?;
+    let directory = dir_lock.path();
     remove_regenerated_checksums(dir_lock, run)
         .map_err(|source| WriteError { path: directory.to_owned(), source })?;
     let mut first_error = None;

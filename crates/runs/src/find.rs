@@ -80,7 +80,8 @@ fn conflict_with_newer(
     let old_record = record(candidate);
     let report_dir = report_dir.map(resolved).or_else(|| report_dir_of(candidate));
     newer.iter().rev().find_map(|run| {
-        let (new, old) = (run.name(), candidate.name());
+        let new = run.name();
+        let old = candidate.name();
         let records = old_record.as_ref().zip(record(run));
         let holds = |test: fn(&ExpectedResults, &ExpectedResults) -> bool| {
             records.as_ref().is_some_and(|(old, new)| test(old, new))

@@ -60,7 +60,8 @@ async fn publish_last_runs(
     let rows = client.coordinator.clone().list_runs(ListRunsRequest {}).await?.into_inner().runs;
     let mut earlier = std::mem::take(endings);
     let is_first_reading = earlier.is_empty();
-    let (mut names, mut by_name) = (BTreeSet::new(), BTreeMap::new());
+    let mut names = BTreeSet::new();
+    let mut by_name = BTreeMap::new();
     // The name of a run of retries is not a valid one.
     let rows = rows.iter().rev().filter(|row| is_run_or_cluster_name(&row.name));
     for row in rows.filter(|row| row.state() == RunState::Ended) {

@@ -53,8 +53,8 @@ pub(super) fn add_to_reports(run: &RunJson, directory: &Path) -> io::Result<()> 
     let failures = read_masked_failures(run, directory);
     for (index, reason) in &failures {
         let target = &run.targets[*index];
-        let (target_dir, ended) =
-            (directory.join(&target.dir), target.ended.unwrap_or(run.started));
+        let target_dir = directory.join(&target.dir);
+        let ended = target.ended.unwrap_or(run.started);
         let failure =
             FailedProcess { reason: reason.clone(), output: String::new(), process: 1, ended };
         let mut report = ReportFile::for_target(directory, target).map_err(io::Error::other)?;

@@ -108,7 +108,8 @@ const NAME_FLAGS: [&str; 4] = ["--spec", "--run", "--resume", "--rerun-failed"];
 
 /// Formats `multibeam` and its arguments with shell quoting.
 fn shell_command(args: &[&str]) -> String {
-    let (mut text, mut args) = ("multibeam".to_owned(), args.iter());
+    let mut text = "multibeam".to_owned();
+    let mut args = args.iter();
     while let Some(arg) = args.next() {
         let value = NAME_FLAGS.contains(arg).then(|| args.next()).flatten();
         text += &format!(

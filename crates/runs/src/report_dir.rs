@@ -110,8 +110,8 @@ impl ReportDir {
             copy_file(&from.join(JUNIT), &to.join(junit_name(&self.prefix)))?;
             if wants_complete_reports(&suite.arguments) {
                 copy_file(&from.join(REPORT_JSON), &to.join(COMPLETE_JSON))?;
-                let (report, path) =
-                    (ReportFile::for_target(run, target)?, to.join(COMPLETE_JUNIT));
+                let report = ReportFile::for_target(run, target)?;
+                let path = to.join(COMPLETE_JUNIT);
                 write_file_with(&path, |out| {
                     junit::write_complete(&report, report.dialect, out).map_err(io::Error::other)
                 })?;

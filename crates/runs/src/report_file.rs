@@ -58,7 +58,8 @@ impl ReportFile {
         // The results directory may be read-only, so fall back to the system's temporary directory.
         let sibling = tempfile::tempfile_in(path.parent().unwrap_or(path));
         let mut spool = BufWriter::new(sibling.or_else(|_| tempfile::tempfile())?);
-        let (mut specs, mut offset) = (Vec::new(), 0);
+        let mut specs = Vec::new();
+        let mut offset = 0;
         let suites = read_raw_reports(&mut File::open(path)?, &mut |raw| {
             let raw = raw.get().as_bytes();
             let summary = spool.write_all(raw).map(|()| SpecSummary::parse(raw));

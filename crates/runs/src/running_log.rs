@@ -55,7 +55,8 @@ impl RunningSpecs {
     /// Requests each spec's progress report, and formats the reports like the run's log.
     pub async fn fetch_log_lines(&self, client: &RunClient) -> Vec<String> {
         let blocks = self.specs.iter().enumerate().map(|(index, (session, spec))| async move {
-            let (run, process) = (client.run.clone(), spec.process.to_string());
+            let run = client.run.clone();
+            let process = spec.process.to_string();
             let request = AskRequest { run, target: session.target.0, process };
             let report = match index {
                 ..MAX_PROGRESS_REQUESTS => {

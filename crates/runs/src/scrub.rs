@@ -140,7 +140,8 @@ fn redact_summary(run: &RunDirectory, outcome: &mut ScrubOutcome) {
         _ if html_path.exists() => outcome.record(false, html_path),
         _ => {}
     }
-    let (file, mut json) = (run.run_json_path(), Vec::new());
+    let file = run.run_json_path();
+    let mut json = Vec::new();
     let is_written = !file.is_symlink()
         && summary.write(&mut json).is_ok()
         && write(&dir_lock, RUN_JSON, &json).is_ok();

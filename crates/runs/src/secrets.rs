@@ -45,7 +45,8 @@ pub fn decrypt_text(stored: &str) -> Result<String, Error> {
 
 /// A text in which each secret is decrypted that this user's key fits.
 pub fn decrypt_within(text: &str) -> String {
-    let (key, mut parts) = (existing_key(), text.split(ENCRYPTED_PREFIX));
+    let key = existing_key();
+    let mut parts = text.split(ENCRYPTED_PREFIX);
     let start = parts.next().unwrap_or_default().to_owned();
     parts.fold(start, |text, part| {
         let rest = part.trim_start_matches(|c: char| c.is_ascii_hexdigit());
@@ -97,7 +98,8 @@ pub fn decrypt_secrets(spec: &RunSpec) -> Result<RunSpec, Error> {
 }
 
 fn encrypted_with(spec: &RunSpec, key: impl Fn() -> Key) -> RunSpec {
-    let (mut spec, mut cached_key) = (spec.clone(), None);
+    let mut spec = spec.clone();
+    let mut cached_key = None;
     for target in &mut spec.targets {
         target.suite.replace_secrets(|_, value| cached_key.get_or_insert_with(&key).encrypt(value));
     }
@@ -110,7 +112,8 @@ fn decrypted_with(
     key: Option<&Key>,
     read_env: impl Fn(&str) -> Option<String>,
 ) -> Result<RunSpec, Vec<String>> {
-    let (mut spec, mut missing) = (spec.clone(), Vec::new());
+    let mut spec = spec.clone();
+    let mut missing = Vec::new();
     for target in &mut spec.targets {
         target.suite.replace_secrets(|name, value| {
             // Earlier versions stored secrets unencrypted.

@@ -88,7 +88,8 @@ impl OfflineLedger {
     pub async fn open_with_lock(dir_lock: &RunDirOwner, notices: &Notices) -> Result<Self, Error> {
         let directory = dir_lock.directory();
         require_ledger(directory)?;
-        let (path, disk) = (directory.ledger(), DiskStallMonitor::start(directory.path(), notices));
+        let path = directory.ledger();
+        let disk = DiskStallMonitor::start(directory.path(), notices);
         // The storage engine writes even when only reading, so use a copy if the ledger must not be written.
         let copy = (!dir_lock.has_lock() || !is_writable(&path))
             .then(|| copy_ledger(&path))
@@ -104,8 +105,8 @@ impl OfflineLedger {
         };
         let tasks = TaskGroup::new();
         let (connector, incoming) = memory::duplex();
-        let (routes, drain) =
-            (Routes::new(results_server(ledger.clone())), tasks.spawner().drain_signal());
+        let routes = Routes::new(results_server(ledger.clone()));
+        let drain = tasks.spawner().drain_signal();
         let server =
             serve(memory::server(), roles::aggregator(), routes, incoming, drain.requested());
         tasks.spawner().spawn("ledger", async move { drop(server.await) });
@@ -223,7 +224,8 @@ fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     // in subdirectories. If the ledger is in use, this order ensures that the copied data includes that write.
     for entry in walk(from).sort_by_key(|entry| entry.file_type().is_dir()) {
         let entry = entry.map_err(WalkError::from)?;
-        let (kind, to) = (entry.file_type(), to.join(entry.relative_path()));
+        let kind = entry.file_type();
+        let to = to.join(entry.relative_path());
         if kind.is_dir() {
             fs::create_dir_all(&to)?;
         } else if kind.is_file() {

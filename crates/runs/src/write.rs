@@ -114,7 +114,8 @@ impl ResultsWriter<'_> {
         run: Option<&str>,
         output: Option<&Path>,
     ) -> Result<PathBuf, Error> {
-        let (results, notices) = (self.location.results_dir(), self.notices);
+        let results = self.location.results_dir();
+        let notices = self.notices;
         if output.is_some() || run.is_some_and(|run| is_from_other_tool(results, Path::new(run))) {
             return page::write_html_report(results, run, output, notices);
         }

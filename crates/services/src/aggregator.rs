@@ -100,7 +100,8 @@ async fn serve_until_stopped(
     abort: fn() -> !,
 ) -> Result<Option<Signals>, Error> {
     let readiness = Readiness::new();
-    let (serving, has_leader) = (readiness.latch("serving"), readiness.latch("leader"));
+    let serving = readiness.latch("serving");
+    let has_leader = readiness.latch("leader");
     let metrics = Metrics::new("aggregator", env!("CARGO_PKG_VERSION"));
     let admin = start_admin_server(settings.addresses.admin, &readiness, &metrics)?;
     let security = connect::load_security(&settings.tls)?;
@@ -113,7 +114,9 @@ async fn serve_until_stopped(
     let spawner = tasks.spawner();
     let identity = Identity { node, group: settings.group.clone() };
     let open = {
-        let (settings, security, spawner) = (settings.clone(), security.clone(), spawner.clone());
+        let settings = settings.clone();
+        let security = security.clone();
+        let spawner = spawner.clone();
         let member = (identity.clone(), address);
         move || open_ledger(settings, member, membership, security, spawner)
     };

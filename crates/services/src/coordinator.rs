@@ -63,7 +63,8 @@ pub async fn serve(
     start_clients: impl FnOnce(RunClient, String, &Spawner),
 ) -> Result<(), Error> {
     let readiness = Readiness::new();
-    let (serving, active) = (readiness.latch("serving"), readiness.latch("office"));
+    let serving = readiness.latch("serving");
+    let active = readiness.latch("office");
     let metrics = Metrics::new("coordinator", env!("CARGO_PKG_VERSION"));
     let admin = start_admin_server(settings.addresses.admin, &readiness, &metrics)?;
     let (mut incoming, address) =
@@ -105,8 +106,9 @@ pub async fn serve(
     spawn_server(&spawner, "coordinator", (), server);
     // Each client has its own connection, so that one's unread data cannot block the other.
     let local_client = || RunClient::from_endpoints(connector.channel().into(), String::new());
-    let (metrics_client, metrics_hub, last_runs) =
-        (local_client(), hub.clone(), LastRunMetrics::default());
+    let metrics_client = local_client();
+    let metrics_hub = hub.clone();
+    let last_runs = LastRunMetrics::default();
     metrics.register(|registry| last_runs.register(registry));
     spawner.spawn_until_drain("last runs", async move {
         loop {
@@ -114,7 +116,8 @@ pub async fn serve(
             export_last_runs(&metrics_client, ended_runs, &last_runs).await;
         }
     });
-    let (columns_client, columns_hub) = (local_client(), hub.clone());
+    let columns_client = local_client();
+    let columns_hub = hub.clone();
     spawner.spawn_until_drain("test history", async move {
         loop {
             columns.keep_current(&columns_client, columns_hub.subscribe_to_run_ends().await).await;

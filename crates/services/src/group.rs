@@ -171,7 +171,8 @@ impl AggregatorGroup {
     /// # Errors
     /// When the member is removed in the meantime, or the group has no leader.
     pub async fn wait_until_voter(&self, node: u64, notices: &Notices) -> Result<(), Error> {
-        let (mut last_matched, mut unanswered_polls) = (None, 0);
+        let mut last_matched = None;
+        let mut unanswered_polls = 0;
         loop {
             let list = self.call_leader(|server| list_members(server, false)).await?;
             let Some(member) = list.members.iter().find(|member| member.node == node) else {

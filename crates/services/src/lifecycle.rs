@@ -60,7 +60,8 @@ pub(crate) fn watch_certificates(
 
 /// Marks the service unready while it cannot use the ledger.
 pub(crate) fn watch_ledger(aggregators: &Replicas, readiness: &Readiness, spawner: &Spawner) {
-    let (aggregators, latch) = (aggregators.clone(), readiness.latch("ledger"));
+    let aggregators = aggregators.clone();
+    let latch = readiness.latch("ledger");
     let watch = async move { match aggregators.update_readiness(latch).await {} };
     spawner.spawn_until_drain("ledger watch", watch);
 }

@@ -170,10 +170,8 @@ pub async fn serve(
         alive: None,
         metrics: worker_metrics.clone(),
     };
-    let (shutdown, force_shutdown) = (
-        || wait_for_stop_requests(stop_requests.clone(), 1),
-        || wait_for_stop_requests(stop_requests.clone(), 2),
-    );
+    let shutdown = || wait_for_stop_requests(stop_requests.clone(), 1);
+    let force_shutdown = || wait_for_stop_requests(stop_requests.clone(), 2);
     let result =
         serve_and_rejoin(config, setup, coordinator, aggregators, shutdown, force_shutdown).await;
     result.or_fail(ErrorKind::Input)?;
@@ -211,7 +209,8 @@ fn watch_readiness(
     suite: Option<PathBuf>,
     spawner: &Spawner,
 ) {
-    let (latch, mut coordinator) = (readiness.latch("coordinator"), metrics.watch_coordinator());
+    let latch = readiness.latch("coordinator");
+    let mut coordinator = metrics.watch_coordinator();
     spawner.spawn_until_drain("coordinator watch", async move {
         loop {
             match &*coordinator.borrow_and_update() {

@@ -139,7 +139,8 @@ impl Division {
             };
             reports.push(serde_json::from_slice::<Box<RawValue>>(&report)?);
         }
-        let (reports, stats) = (to_raw_value(&reports)?, to_raw_value(&catalog.pre_run_stats)?);
+        let reports = to_raw_value(&reports)?;
+        let stats = to_raw_value(&catalog.pre_run_stats)?;
         let [mut suite]: [BTreeMap<String, &RawValue>; 1] =
             serde_json::from_slice(&unsharded.report)?;
         suite.insert("SpecReports".to_owned(), &reports);
@@ -163,7 +164,8 @@ fn location_name(file: &str, line: i64) -> String {
 
 /// A substitute report for a spec that never started. Without a message, the spec looks excluded by a filter.
 pub(crate) fn skipped_substitute(message: String) -> SyntheticOutcome {
-    let (start_time, end_time) = (GoTime::zero(), GoTime::zero());
+    let start_time = GoTime::zero();
+    let end_time = GoTime::zero();
     SyntheticOutcome {
         state: SpecState::Skipped,
         message,

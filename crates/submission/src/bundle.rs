@@ -76,7 +76,8 @@ pub fn create_submissions(
     let _lock = BundleLock::acquire(&settings.to, notices)?;
     let mut checksums = read_checksums(&settings.to)?;
     let output = submissions.iter().map(|submission| {
-        let (run, directory) = (&runs[submission.run], &directories[submission.run]);
+        let run = &runs[submission.run];
+        let directory = &directories[submission.run];
         writer.create(submission, run, directory, &mut checksums)
     });
     output.collect()
@@ -118,7 +119,8 @@ fn open_runs(
     else {
         return Ok(vec![newest]);
     };
-    let (older, newer) = (&candidate.record.run, &newest.record.run);
+    let older = &candidate.record.run;
+    let newer = &newest.record.run;
     notices.note(sanitize_line(&format!(
         "using run {older}, because run {newer} was not meant for certification"
     )));

@@ -123,7 +123,8 @@ impl Candidate<'_> {
 
     /// Explains why the target is not submitted, or returns `None` if it is submitted.
     fn exclusion_note(&self, candidates: &[Self], is_named_by_user: bool) -> Option<String> {
-        let (name, run) = (&self.target.name, &self.run.run);
+        let name = &self.target.name;
+        let run = &self.run.run;
         let better = candidates.iter().filter(|other| other.replaces(self, candidates));
         let best =
             better.max_by_key(|other| (other.purpose, timestamp_from_go(&other.run.started)));
@@ -187,7 +188,8 @@ pub(crate) fn choose_targets(
             candidates[index].purpose = RunPurpose::Certified;
         }
     }
-    let (mut chosen, mut notes) = (runs.to_vec(), Vec::new());
+    let mut chosen = runs.to_vec();
+    let mut notes = Vec::new();
     for candidate in &candidates {
         let Some(note) = candidate.exclusion_note(&candidates, !selected_targets.is_empty()) else {
             continue;

@@ -31,7 +31,8 @@ pub fn expand_result_paths(
     notices: &Notices,
 ) -> Result<(Vec<PathBuf>, bool), Error> {
     let mut expanded = Vec::new();
-    let (mut is_complete, mut ineligible) = (true, BTreeSet::new());
+    let mut is_complete = true;
+    let mut ineligible = BTreeSet::new();
     for path in paths {
         let Some(summary) = OwnRun::find(path)?.map(|run| run.files.summary) else {
             // The path is not a run directory, but it may be a target's directory or a file in one.

@@ -230,7 +230,8 @@ fn from_suite(release: Release, tag: &str, notices: &Notices) -> Result<Catalog,
 }
 
 fn not_built_in(release: Release) -> SourceError {
-    let (minor, built_in) = (release.minor, Catalog::built_in_minors());
+    let minor = release.minor;
+    let built_in = Catalog::built_in_minors();
     let oldest = built_in.first().copied().unwrap_or(minor);
     let newest = built_in.last().copied().unwrap_or(minor);
     SourceError::Unknown { minor, oldest, newest }

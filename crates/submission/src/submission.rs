@@ -202,8 +202,10 @@ impl SubmissionWriter<'_> {
         staging: &Path,
         checksums: &mut Checksums,
     ) -> Result<(), Error> {
-        let (root, output) = (&self.settings.to, OutputDir::new(&self.settings.to));
-        let (directory, archive) = (submission.directory(), archive_name(submission));
+        let root = &self.settings.to;
+        let output = OutputDir::new(&self.settings.to);
+        let directory = submission.directory();
+        let archive = archive_name(submission);
         reject_other_files(&root.join(&directory))?;
         let mut archived = Vec::from(SUBMISSION_FILES.map(|name| format!("{directory}/{name}")));
         let texts = PULL_REQUEST_FILES

@@ -98,7 +98,9 @@ impl Notices {
     /// Begins work that may be slow. If it is, notices name `activity` and the elapsed time, until the result is
     /// dropped. They come from another thread, so the work may block.
     pub fn slow_step(&self, activity: &str) -> SlowStep {
-        let (notices, activity, started) = (self.clone(), activity.to_owned(), Instant::now());
+        let notices = self.clone();
+        let activity = activity.to_owned();
+        let started = Instant::now();
         let (end, ended) = mpsc::channel();
         let ticks = std::iter::from_fn(move || {
             let goes_on = ended.recv_timeout(PROGRESS_INTERVAL) == Err(RecvTimeoutError::Timeout);

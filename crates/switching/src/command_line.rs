@@ -40,7 +40,8 @@ pub async fn run_command_line(
 ) -> Result<(), Failure> {
     // The host owns downloaded and generated files, which the request refers to.
     let host = ThisHost::new(notices);
-    let (mut interrupt, interrupted) = (pin!(interrupt), Error::environment("interrupted"));
+    let mut interrupt = pin!(interrupt);
+    let interrupted = Error::environment("interrupted");
     let request = tokio::select! {
         request = translate(tool, args, &host, notices) => request?,
         _ = &mut interrupt => return Err(interrupted.into()),

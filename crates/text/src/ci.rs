@@ -50,7 +50,8 @@ pub(crate) fn escape_commands_with(
     text: &str,
     escape: impl Fn(char, bool) -> String,
 ) -> Cow<'_, str> {
-    let (mut out, mut copied) = (String::new(), 0);
+    let mut out = String::new();
+    let mut copied = 0;
     for (index, at_line_start) in escape_positions(text) {
         out.extend([
             &text[copied..index],
@@ -64,7 +65,8 @@ pub(crate) fn escape_commands_with(
 /// For each CI command, in order: the position of the ASCII character to escape, and whether it is at the start of a
 /// line.
 pub(crate) fn escape_positions(text: &str) -> Vec<(usize, bool)> {
-    let (mut positions, mut start) = (Vec::new(), 0);
+    let mut positions = Vec::new();
+    let mut start = 0;
     // Runners also end a line at a carriage return.
     for line in text.split_inclusive(['\n', '\r']) {
         positions.extend(line_start_command(line).map(|index| (start + index, true)));

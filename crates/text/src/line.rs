@@ -135,7 +135,8 @@ impl Line {
 
     /// Appends `right`, right-aligned in a line of `max_width` columns. If both do not fit, `right` is omitted.
     pub fn append_right_aligned(mut self, right: Self, max_width: usize) -> Self {
-        let (left_width, right_width) = (self.width(), right.width());
+        let left_width = self.width();
+        let right_width = right.width();
         if left_width + 2 + right_width <= max_width {
             self.push(Role::Plain, &" ".repeat(max_width - left_width - right_width));
             self.append(right);

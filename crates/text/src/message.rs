@@ -16,7 +16,8 @@ const HEADLINE_COLUMNS: usize = 160;
 pub fn excerpt(message: &str, max_lines: usize, max_columns: usize) -> String {
     let message = without_colours(message);
     let lines = filled_lines(&message);
-    let (mut out, mut next) = (Vec::new(), 0);
+    let mut out = Vec::new();
+    let mut next = 0;
     for index in most_telling(&lines, max_lines).into_iter().chain([lines.len()]) {
         match index - next {
             0 => {}

@@ -43,7 +43,8 @@ impl MinorRelease {
     pub fn parse_submission_path(path: &str) -> Option<(Self, &str)> {
         let (directories, _) = path.rsplit_once('/')?;
         directories.match_indices('/').find_map(|(index, _)| {
-            let (before, product) = (&directories[..index], &directories[index + 1..]);
+            let before = &directories[..index];
+            let product = &directories[index + 1..];
             let name = before.get(before.len().checked_sub("v1.00".len())?..)?;
             Some((Self::of_directory(name)?, product)).filter(|(_, product)| !product.is_empty())
         })
@@ -169,7 +170,8 @@ impl Tag {
 
 fn parse_stage(suffix: &str) -> Option<Stage> {
     let mut parts = suffix.split(['.', '-', '+']);
-    let (name, number) = (parts.next()?, parts.next().and_then(parse_digits)?);
+    let name = parts.next()?;
+    let number = parts.next().and_then(parse_digits)?;
     match name {
         "alpha" => Some(Stage::Alpha(number)),
         "beta" => Some(Stage::Beta(number)),

@@ -7,7 +7,8 @@ use crate::ci;
 pub fn quote_word(text: &str) -> String {
     // Quoting can fail only for NUL bytes, which no command-line argument contains.
     let quote = |piece| shlex::Quoter::new().allow_nul(true).quote(piece).unwrap_or_default();
-    let (mut out, mut copied) = (String::new(), 0);
+    let mut out = String::new();
+    let mut copied = 0;
     for (index, _) in
         ci::escape_positions(text).into_iter().filter(|(_, at_line_start)| !at_line_start)
     {

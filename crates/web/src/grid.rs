@@ -44,7 +44,8 @@ async fn render_grid(
     uri: &Uri,
     render: impl FnOnce(&Website, &Grid<'_>, &GateReport) -> String + Send + 'static,
 ) -> Result<String, Error> {
-    let (filter, thresholds) = (parse_filter(uri)?, parse_thresholds(uri)?);
+    let filter = parse_filter(uri)?;
+    let thresholds = parse_thresholds(uri)?;
     website
         .run_exclusive(|website| async move {
             let (directory, cache) = (

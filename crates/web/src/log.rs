@@ -23,7 +23,8 @@ pub(super) async fn read_current_log(
     run: &str,
     filter: &LogPageFilter,
 ) -> Result<LogTail, Error> {
-    let (run, filter) = (run.to_owned(), filter.clone());
+    let run = run.to_owned();
+    let filter = filter.clone();
     website.run_exclusive(|website| async move { website.source.log(&run, filter).await }).await
 }
 

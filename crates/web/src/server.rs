@@ -73,7 +73,8 @@ impl WebServer {
         ));
         let website =
             Website::new(source, auth.path_prefix(), known_failures_file, spawner.drain_signal());
-        let (routes, closer) = (router(website.clone(), auth).into(), incoming.take_closer());
+        let routes = router(website.clone(), auth).into();
+        let closer = incoming.take_closer();
         let watched = website.clone();
         let shutdown = async move { watched.wait_for_shutdown().await };
         let server = serve(security.server().accept_http1(true), (), routes, incoming, shutdown);

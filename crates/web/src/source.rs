@@ -242,7 +242,8 @@ fn log_from_files(directory: &RunDirectory, log_filter: &LogPageFilter) -> Resul
     let target = log_filter.target.and_then(|index| targets.get(index as usize));
     let filter =
         SpecLogFilter { target: target.map(String::as_str), spec: log_filter.spec.as_deref() };
-    let (run, notices) = (directory.name(), Notices::default());
+    let run = directory.name();
+    let notices = Notices::default();
     let mut tail = LogTail::new(&run, targets.clone(), log_filter.clone());
     rebuild_log_from_files(directory.results(), Some(&run), filter, &notices, &mut |_, lines| {
         tail.add(lines)

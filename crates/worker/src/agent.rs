@@ -211,8 +211,8 @@ impl Agent {
         shutdown: impl Future<Output = ()>,
         force: impl Future<Output = ()>,
     ) -> Result<(), AgentError> {
-        let ((shutdown_tx, shutdown_rx), (force_tx, force_rx)) =
-            (oneshot::channel(), oneshot::channel());
+        let (shutdown_tx, shutdown_rx) = oneshot::channel();
+        let (force_tx, force_rx) = oneshot::channel();
         let relay = async {
             shutdown.await;
             let _ = shutdown_tx.send(());

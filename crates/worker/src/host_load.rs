@@ -84,7 +84,8 @@ fn processes_that_fit(used: &[u64], available: u64, workers: u32) -> u32 {
 
 fn measure_slowdown() -> Option<u32> {
     let cpu_time = || clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).ok().map(Duration::from);
-    let (started_at, until) = (Instant::now(), cpu_time()? + SAMPLE_CPU_TIME);
+    let started_at = Instant::now();
+    let until = cpu_time()? + SAMPLE_CPU_TIME;
     while cpu_time()? < until {}
     Some((started_at.elapsed().div_duration_f64(SAMPLE_CPU_TIME) * 100.0) as u32)
 }

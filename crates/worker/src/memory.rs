@@ -125,7 +125,8 @@ impl MemoryWatch {
         );
         let (used, number) = used.into_iter().zip(processes.by_number.keys().copied()).max()?;
         let (pid, kill_request) = processes.by_number.remove(&number)?;
-        let (used, limit) = (used >> 20, memory.limit >> 20);
+        let used = used >> 20;
+        let limit = memory.limit >> 20;
         tracing::warn!(pid, used, limit, "killing a suite process before it uses up the memory");
         // It may have ended a moment ago.
         let _ = kill_request.send(with_hint(

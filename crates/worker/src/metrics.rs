@@ -155,14 +155,13 @@ impl Collector for ScrapeCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let until = self.lease.load(Ordering::Relaxed);
         let seconds_left = until.saturating_sub(BootMillis::now().0) as f64 / 1000.0;
-        let (name, help) = (
-            "lease_left",
-            "Time until the guards kill the suite processes, unless the lease is renewed",
-        );
+        let name = "lease_left";
+        let help = "Time until the guards kill the suite processes, unless the lease is renewed";
         let unit = Some(&Unit::Seconds);
         let lease = encoder.encode_descriptor(name, help, unit, MetricType::Gauge)?;
         ConstGauge::new(seconds_left).encode(lease)?;
-        let (name, help) = ("spool", "Output of suite processes on disk");
+        let name = "spool";
+        let help = "Output of suite processes on disk";
         let spool = encoder.encode_descriptor(name, help, Some(&Unit::Bytes), MetricType::Gauge)?;
         ConstGauge::new(i64::try_from(self.output_bytes_on_disk()).unwrap_or(i64::MAX))
             .encode(spool)

@@ -126,7 +126,8 @@ impl Aggregator {
         let (applied_tx, applied) = watch::channel(node.ledger().applied_index());
         let (stopped_tx, stopped) = watch::channel(None);
         let budget = Arc::new(Semaphore::new(limits.queue_bytes as usize));
-        let (progress, is_replica) = (disk.progress(), peers.is_some());
+        let progress = disk.progress();
+        let is_replica = peers.is_some();
         let shared = Arc::new(SharedLedgerState::new(
             node,
             reader,
@@ -150,7 +151,8 @@ impl Aggregator {
         catch_unwind(AssertUnwindSafe(|| owner.initialize()))
             .unwrap_or(Err(LedgerError::Stopped))?;
         let progress = shared.progress.clone();
-        let (runtime, exit_tx) = (Runtime::current(), stopped_tx.clone());
+        let runtime = Runtime::current();
+        let exit_tx = stopped_tx.clone();
         spawn("ledger", move || {
             // A panic of the storage engine must stop the ledger as clearly as an error does.
             let run = AssertUnwindSafe(move || runtime.block_on(owner.run(requests, events)));

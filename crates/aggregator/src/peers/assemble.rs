@@ -91,7 +91,8 @@ impl SnapshotAssembler {
             return Err(Refusal::Kind);
         }
         if header.state_length > config.limits.state_bytes {
-            let (actual, limit) = (header.state_length, config.limits.state_bytes);
+            let actual = header.state_length;
+            let limit = config.limits.state_bytes;
             return Err(Refusal::TooMuch { what: "bytes of a state", found: actual, most: limit });
         }
         let entries = EntryAssembler {
@@ -184,7 +185,8 @@ impl SnapshotAssembler {
             return Err(Refusal::State { what: "entries are missing at the end" });
         }
         let rest = self.entries.take_complete();
-        let (message, state) = (self.message.clone(), std::mem::take(&mut self.state));
+        let message = self.message.clone();
+        let state = std::mem::take(&mut self.state);
         // The snapshot is complete, so no more state bytes are expected.
         self.state_length = 0;
         Ok(Step::All(Box::new(AssembledSnapshot { rest, message, state })))

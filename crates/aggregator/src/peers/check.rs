@@ -174,7 +174,9 @@ pub(super) fn validate_addressing(
     if group != config.group {
         return Err(Refusal::Group { own: config.group.clone(), theirs: group.to_owned() });
     }
-    let (local_node, from, to) = (config.node, NodeId(from), NodeId(to));
+    let local_node = config.node;
+    let from = NodeId(from);
+    let to = NodeId(to);
     if to != local_node {
         return Err(Refusal::Receiver { own: local_node, meant: to });
     }

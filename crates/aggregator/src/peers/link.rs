@@ -23,7 +23,8 @@ impl Link {
     pub(super) fn send(&self, events: &mpsc::Sender<PeerEvent>, message: Bytes) {
         if message.len() > MAX_RAFT_MESSAGE_BYTES {
             // Sending it would break the connection repeatedly. No valid entry is that large.
-            let (bytes, limit) = (message.len(), MAX_RAFT_MESSAGE_BYTES);
+            let bytes = message.len();
+            let limit = MAX_RAFT_MESSAGE_BYTES;
             tracing::error!(peer = %self.to, bytes, most = limit, "a message is too large to be sent");
             return;
         }

@@ -78,7 +78,8 @@ impl Queue {
 
     fn pop_batch(&self) -> Vec<Bytes> {
         let mut state = self.lock();
-        let (mut taken, mut bytes) = (Vec::new(), 0);
+        let mut taken = Vec::new();
+        let mut bytes = 0;
         while let Some(next) = state.messages.front().map(Bytes::len) {
             let fits = bytes + next <= MAX_ENVELOPE_BYTES && taken.len() < MAX_ENVELOPE_MESSAGES;
             if !fits && !taken.is_empty() {

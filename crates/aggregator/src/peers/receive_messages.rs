@@ -45,7 +45,8 @@ pub(super) async fn receive_message_stream(
         let _ = shared.events.send(PeerEvent::Disowned { by: from }).await;
         return Err(shutdown_error());
     }
-    let (state, directory) = (Arc::clone(shared), first.directory);
+    let state = Arc::clone(shared);
+    let directory = first.directory;
     let checked = tokio::task::spawn_blocking(move || admit(&state, from, directory, origin)).await;
     let checked = checked.unwrap_or_else(|error| Err(Refusal::Unwritten(error.to_string())));
     checked.map_err(|refusal| log_and_convert_refusal(shared, from, refusal))?;

@@ -73,7 +73,8 @@ impl SnapshotReceiver<'_> {
                 return Err(status);
             }
         };
-        let (message, state) = (snapshot.message, snapshot.state);
+        let message = snapshot.message;
+        let state = snapshot.state;
         self.ask_owner(|reply| PeerEvent::Install { message, state, reply }).await?;
         self.answer(Answer::Done(wire::InstallDone {})).await;
         Ok(())

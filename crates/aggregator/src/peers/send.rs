@@ -108,7 +108,8 @@ impl PeerSender {
     /// Logs a new failure as a warning, and repeats of the same failure at debug level.
     fn log_failure(&self, error: &(dyn Error + Send + Sync), last_logged_error: &mut String) {
         let text = format_error_chain(error);
-        let (peer, address) = (self.to, &self.address);
+        let peer = self.to;
+        let address = &self.address;
         if *last_logged_error == text {
             tracing::debug!(%peer, address, error = %text, "still cannot reach a member");
         } else {

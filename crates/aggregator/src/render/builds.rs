@@ -67,7 +67,8 @@ impl TestedBuilds {
         }
         by_cluster.retain(|_, identities| identities.len() > 1);
         Vec::from_iter(by_cluster.into_iter().map(|(cluster, identities)| {
-            let (name, identities) = (cluster_name(run, cluster), identities.join(", and on "));
+            let name = cluster_name(run, cluster);
+            let identities = identities.join(", and on ");
             format!("cluster {name} changed during the run: its specs ran on {identities}")
         }))
     }

@@ -19,7 +19,8 @@ pub(super) fn refused_workers(
         Incident::WorkerRefused { target, worker, cluster, reason: Some(reason) }
             if *target == id =>
         {
-            let (worker, cluster) = (worker.0.clone(), cluster_name(spec, *cluster));
+            let worker = worker.0.clone();
+            let cluster = cluster_name(spec, *cluster);
             Some(RefusedWorkerJson { worker, cluster, reason: reason.clone() })
         }
         _ => None,

@@ -112,7 +112,9 @@ impl BackupService {
         let members = self.ledger.read(|ledger| ledger.members().clone());
         answer(self.require_no_runs()?).await;
 
-        let (dir, identity, runtime) = (self.dir.clone(), self.identity.clone(), Handle::current());
+        let dir = self.dir.clone();
+        let identity = self.identity.clone();
+        let runtime = Handle::current();
         let replacement;
         (replacement, steps) = blocking(move || {
             let mut upload = Upload { steps, chunk: Bytes::new(), runtime };
@@ -164,8 +166,8 @@ impl Backups for BackupService {
         if !request.get_ref().stale {
             self.wait_until_current().await?;
         }
-        let (backup, identity) =
-            (self.ledger.live_backup(request.get_ref().stale), self.identity.clone());
+        let backup = self.ledger.live_backup(request.get_ref().stale);
+        let identity = self.identity.clone();
         if backup.base.index == 0 {
             return Err(Status::unavailable("this aggregator has not joined a group yet"));
         }
@@ -183,7 +185,8 @@ impl Backups for BackupService {
         &self,
         request: Request<Streaming<RestoreRequest>>,
     ) -> Result<Response<Self::RestoreStream>, Status> {
-        let (service, (answers, stream)) = (self.clone(), mpsc::channel(1));
+        let service = self.clone();
+        let (answers, stream) = mpsc::channel(1);
         self.spawner.spawn_until_drain("restore", async move {
             if let Err(status) = service.follow_restore(request.into_inner(), &answers).await {
                 tracing::warn!(

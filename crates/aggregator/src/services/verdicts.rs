@@ -36,7 +36,9 @@ pub(super) async fn correct_verdict(
     if cause.is_some() && has_skipped_itself(&record, *target) {
         return Ok(false);
     }
-    let (ledger, target, claimed) = (ledger.clone(), *target, *verdict);
+    let ledger = ledger.clone();
+    let target = *target;
+    let claimed = *verdict;
     let check =
         tokio::task::spawn_blocking(move || what_is_missing(&ledger, &record, target, claimed));
     let Some(missing) = check.await.unwrap_or(Err(LedgerError::Stopped))? else { return Ok(false) };

@@ -92,7 +92,8 @@ impl<L: ReadLog> LiveBackup<L> {
         payloads.iter().rev().try_for_each(|index| out.write_kept_entry(&read(*index)?))?;
         let state = ledger.snapshot();
         out.write_state(&state)?;
-        let (state_bytes, kept_entries) = (state.len() as u64, payloads.len() as u64);
+        let state_bytes = state.len() as u64;
+        let kept_entries = payloads.len() as u64;
         out.write_trailer(&Trailer { state_bytes, kept_entries, log_entries: last - hard.commit })
     }
 }

@@ -146,7 +146,8 @@ impl<R: Read> Reader<R> {
     }
 
     pub(super) fn read_frame(&mut self) -> Result<Frame, StoreError> {
-        let (mut kind, mut length) = ([0], [0; 4]);
+        let mut kind = [0];
+        let mut length = [0; 4];
         self.read_exact(&mut kind)?;
         self.read_exact(&mut length)?;
         let length = u32::from_le_bytes(length);

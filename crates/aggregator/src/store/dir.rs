@@ -170,7 +170,8 @@ impl DataDirectory {
             return 0;
         }
         let value = u128::from_le_bytes(bytes);
-        let (low, high) = (value as u64, (value >> 64) as u64);
+        let low = value as u64;
+        let high = (value >> 64) as u64;
         if low == !high { low } else { 0 }
     }
 }

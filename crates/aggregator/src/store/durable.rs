@@ -184,7 +184,8 @@ impl Store {
         generation: u32,
         replaced: RangeInclusive<u64>,
     ) -> Result<(), StoreError> {
-        let (first, last) = (*replaced.start(), *replaced.end());
+        let first = *replaced.start();
+        let last = *replaced.end();
         self.writer.engine.remove_range(batch, layout::key_range(generation, first, last))?;
         let frame = match self.writer.engine.read_frame(generation, first)? {
             ObjectLookup::Intact(frame) => frame,

@@ -109,7 +109,8 @@ impl StoreMetadata {
         let Some(first) = write.entries.first().map(|entry| entry.index) else {
             return Ok(None);
         };
-        let (base, last) = (record.base.index, record.last);
+        let base = record.base.index;
+        let last = record.last;
         if first <= base || first > last + 1 {
             return Err(InvalidChange::Gap { first, base, last });
         }
@@ -127,8 +128,10 @@ impl StoreMetadata {
     pub(super) fn compact(&mut self, compact: &CompactedSnapshot) -> Result<(), InvalidChange> {
         let record = &mut self.root_record;
         record.write_number += 1;
-        let (old_base, new_base) = (record.base.index, compact.base.index);
-        let (first, start) = (record.start.first, compact.start.first);
+        let old_base = record.base.index;
+        let new_base = compact.base.index;
+        let first = record.start.first;
+        let start = compact.start.first;
         if new_base < old_base || new_base > record.last {
             return Err(InvalidChange::Base { new: new_base, old: old_base, last: record.last });
         }
@@ -160,7 +163,9 @@ impl StoreMetadata {
     ) -> Result<(), InvalidChange> {
         let record = &mut self.root_record;
         record.write_number += 1;
-        let (old_base, new_base, last) = (record.base.index, install.base.index, record.last);
+        let old_base = record.base.index;
+        let new_base = install.base.index;
+        let last = record.last;
         if new_base < old_base {
             return Err(InvalidChange::OlderBase { new: new_base, old: old_base });
         }
@@ -255,7 +260,9 @@ impl RootRecord {
     /// Describes an inconsistency in the record, if any. Only damage or a bug can cause one.
     pub(super) fn inconsistency(&self) -> Option<&'static str> {
         let term_starts: Vec<u64> = self.terms.iter().map(|&(from, _)| from).collect();
-        let (base, first, last) = (self.base.index, self.start.first, self.last);
+        let base = self.base.index;
+        let first = self.start.first;
+        let last = self.last;
         if self.identity.is_none() && (base, first, last) != (0, 0, 0) {
             Some("it has a log, but no owner")
         } else if last < base || (self.identity.is_some() && !(1..=base + 1).contains(&first)) {

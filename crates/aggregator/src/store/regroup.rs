@@ -38,7 +38,8 @@ impl Store {
 
     /// The runs that have not ended after the last entry of the log. Only commands can change that.
     pub(super) fn unfinished_runs(&self) -> Result<Vec<RunId>, StoreError> {
-        let (mut ledger, record) = (self.stored_state()?, &self.metadata.root_record);
+        let mut ledger = self.stored_state()?;
+        let record = &self.metadata.root_record;
         for index in ledger.applied_index() + 1..=record.last {
             let entry = self.reader.read(index)?.filter(|entry| entry.kind == EntryKind::Command);
             if let Some(Ok(command)) = entry.map(|entry| Command::decode(&entry.data)) {

@@ -97,14 +97,16 @@ impl Drop for Replacement {
 
 /// Completes a replacement that was decided, and deletes one that was not. Returns whether it was decided.
 pub(super) fn finish(dir: &Path) -> Result<bool, StoreError> {
-    let (prepared, decided) = (dir.join(PREPARED), dir.join(REPLACEMENT));
+    let prepared = dir.join(PREPARED);
+    let decided = dir.join(REPLACEMENT);
     let is_decided = decided.exists();
     if !prepared.exists() && !is_decided {
         return Ok(false);
     }
     let _lock = DataDirectory::open_restored(dir)?;
     for name in PARTS {
-        let (new, old) = (decided.join(name), dir.join(name));
+        let new = decided.join(name);
+        let old = dir.join(name);
         if fs::exists(&new).map_err(|error| io_error("read", &new, error))? {
             if old.is_dir() {
                 remove_directory(&old)?;

@@ -57,7 +57,8 @@ pub fn recover_as_single_member(
         refusal(format!("its state does not know the address of node {}", old_identity.node))
     })?;
     let record = &store.metadata.root_record;
-    let (committed, last) = (record.hard.commit.max(record.base.index), record.last);
+    let committed = record.hard.commit.max(record.base.index);
+    let last = record.last;
     let node = old_identity.node;
     PeerIdentities::open(dir)?.forget_other_members()?;
     let members = BTreeMap::from([(node, Member { address })]);

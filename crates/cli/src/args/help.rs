@@ -116,7 +116,8 @@ pub(super) fn command_names() -> impl Iterator<Item = &'static str> {
 /// The template of `multibeam --help`.
 pub(super) fn top_level_template() -> StyledStr {
     let styles = Styles::default();
-    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let header = styles.get_header();
+    let literal = styles.get_literal();
     let mut text = "{about}\n{usage-heading} {usage}\n\n".to_owned();
     for (group, commands) in COMMAND_GROUPS {
         let _ = writeln!(text, "{header}{group}:{header:#}");

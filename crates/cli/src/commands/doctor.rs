@@ -29,8 +29,8 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
     let images =
         pulls::images_from_flags(&args.image, args.suite.as_deref(), args.images.as_deref())
             .await?;
-    let (is_multi_cluster, release) =
-        (clusters.len() > 1, args.release.map(|minor| minor.to_string()));
+    let is_multi_cluster = clusters.len() > 1;
+    let release = args.release.map(|minor| minor.to_string());
     let mut cluster_checks = ClusterDiagnoses::diagnose(clusters, run_file, release).await;
     let completed = async {
         let pod_checks =
@@ -43,7 +43,8 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
         let Some(directory) = &args.snapshot else { return Ok(true) };
         let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
         let stop = async move { _ = signals.recv().await };
-        let (clusters, journals) = (cluster_checks.reachable_clusters(), (&args.journals).into());
+        let clusters = cluster_checks.reachable_clusters();
+        let journals = (&args.journals).into();
         Ok(snapshot::take_snapshots(
             &clusters,
             is_multi_cluster,

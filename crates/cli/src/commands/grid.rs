@@ -83,7 +83,8 @@ pub(super) async fn run(args: &GridArgs, color: ColorChoice) -> Result<Exit, Cli
 
 /// Reads the results in the given paths, or else from the coordinator or the results directory.
 async fn read_results(args: &GridArgs) -> Result<Results, CliError> {
-    let (location, cache) = (&args.location, cache::directory(&stderr_notices()));
+    let location = &args.location;
+    let cache = cache::directory(&stderr_notices());
     if !args.paths.is_empty() {
         return Ok(past::read_test_history(&args.paths, &cache, &stderr_notices())?);
     }

@@ -109,7 +109,8 @@ async fn mirror_images(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
         "" => CopyDestination::UserRegistries(Registries::of_environment()?),
         destination => CopyDestination::Mirror(MirrorTarget::parse(destination)?),
     };
-    let (from, platforms) = (args.from.as_deref(), &args.platform);
+    let from = args.from.as_deref();
+    let platforms = &args.platform;
     let suite = resolve_suite(&args.of, from).await?;
     let cache = cache::directory(&stderr_notices());
     let images = if !args.images.is_empty() {

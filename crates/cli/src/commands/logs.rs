@@ -28,7 +28,8 @@ pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
     if has_results_without_ledger(&location, args.run.as_deref()) {
         return print_log_from_files(args.run.as_deref(), &args);
     }
-    let (args, notices) = (&args, &stderr_notices());
+    let args = &args;
+    let notices = &stderr_notices();
     // This closure only opens the log and does not print it, because it is retried if the run changes phase meanwhile.
     let open_source = |access| async move {
         Ok::<_, CliError>(match access {
@@ -73,8 +74,9 @@ enum LogSource {
 
 fn print_log_from_files(run: Option<&str>, args: &LogsArgs) -> Result<Exit, CliError> {
     let filter = SpecLogFilter { target: args.target.as_deref(), spec: args.spec.as_deref() };
-    let (mut out, mut has_output, mut write_result) =
-        (CiEscapingWriter::new(BlockingWriter(io::stdout().lock())), false, Ok(()));
+    let mut out = CiEscapingWriter::new(BlockingWriter(io::stdout().lock()));
+    let mut has_output = false;
+    let mut write_result = Ok(());
     let on_terminal = io::stdout().is_terminal();
     rebuild_log_from_files(
         args.location.results_dir(),
@@ -158,7 +160,8 @@ async fn open_log(
 async fn print_log(mut log: LogStream, args: &LogsArgs) -> Result<Exit, CliError> {
     let mut out = CiEscapingWriter::new(BlockingWriter(io::stdout().lock()));
     let on_terminal = io::stdout().is_terminal();
-    let (mut has_output, mut is_selected) = (!log.running.is_empty(), true);
+    let mut has_output = !log.running.is_empty();
+    let mut is_selected = true;
     // With `--follow`, print the running specs before the log, because the log does not end until the run does.
     // Otherwise they are printed after it.
     for line in log.running.extract_if(.., |_| args.follow) {

@@ -84,7 +84,8 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
                           durations: &BTreeMap<usize, DurationEstimator>| {
         forecast_scenario(run, |target| {
             let index = target.0 as usize;
-            let (catalog, durations) = (catalogs[&index], &durations[&index]);
+            let catalog = catalogs[&index];
+            let durations = &durations[&index];
             let plan = plan_with_built_in_limits(run, target, catalog, durations);
             (plan, relative_duration_spreads(catalog, durations))
         })

@@ -37,7 +37,8 @@ pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliEr
     // is such a stream, install the handlers only after reading that input.
     let inputs = [&args.file, &args.notes, &args.shards.durations];
     let can_handle_signals = inputs.into_iter().flatten().all(|path| can_be_read_twice(path));
-    let (run, control) = (build_run(&args)?, Control::default());
+    let run = build_run(&args)?;
+    let control = Control::default();
     let mut signals = can_handle_signals.then(Signals::new).transpose()?;
     let run = stop_on_signal(&mut signals, &control, run.resolve_for_start(&control)).await?;
     let mut signals = Some(signals.map_or_else(Signals::new, Ok)?);

@@ -17,7 +17,8 @@ async fn run_tool(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
     let args: Result<Vec<String>, _> = args.args.into_iter().map(|arg| arg.into_string()).collect();
     let args = args.map_err(|arg| CliError::input(format!("expected UTF-8, got {arg:?}")))?;
     let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
-    let (version, notices) = (env!("MULTIBEAM_VERSION"), stderr_notices());
+    let version = env!("MULTIBEAM_VERSION");
+    let notices = stderr_notices();
     let mut signal = None;
     let interrupt = async { signal = Some(signals.recv().await) };
     let result = run_command_line(tool, &args, version, &mut Stdout, &notices, interrupt).await;

@@ -118,7 +118,8 @@ async fn wait_for_start(
     directory: &RunDirectory,
     output: &mut OutputLog,
 ) -> io::Result<Option<ExitStatus>> {
-    let (mut signals, started_at) = (Signals::new()?, Instant::now());
+    let mut signals = Signals::new()?;
+    let started_at = Instant::now();
     loop {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));

@@ -120,10 +120,13 @@ async fn event_loop<T>(
 ) -> Result<ViewExit, CliError> {
     let null_view = || -> Box<dyn View> { Box::new(PlainView::new(io::sink(), Style::PLAIN)) };
     let output_error = |error: io::Error| CliError::from(OutputError(error));
-    let (control, mut view) = (handle.control(), null_view());
+    let control = handle.control();
+    let mut view = null_view();
     // `is_stopping` can be true before `has_had_signal`: Ctrl-C also kills a pipe reader such as `tee`, and the closed
     // pipe may stop the run before this process sees the signal.
-    let (mut is_stopping, mut has_had_signal, mut has_ended) = (false, false, false);
+    let mut is_stopping = false;
+    let mut has_had_signal = false;
+    let mut has_ended = false;
     let mut stopping_for = Duration::ZERO;
     let mut debounce = SignalDebouncer::default();
     let mut canceller = Canceller::new(control.clone());

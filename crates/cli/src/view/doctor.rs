@@ -119,7 +119,8 @@ pub(crate) fn write_findings_text(
             .probed
             .as_ref()
             .map(|observations| format!(", {} probed", observations.nodes.len()));
-        let (nodes, probed) = (nodes.unwrap_or_default(), probed.unwrap_or_default());
+        let nodes = nodes.unwrap_or_default();
+        let probed = probed.unwrap_or_default();
         heading.push(Role::Dim, &format!("  {release}{nodes}{probed}  "));
         heading.push(verdict.0, verdict.1);
         print(&heading)?;

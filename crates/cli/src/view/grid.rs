@@ -39,7 +39,8 @@ pub(crate) fn write(
     columns: usize,
     style: Style,
 ) -> io::Result<()> {
-    let (digest, mut lines) = (&gate_report.digest, Vec::new());
+    let digest = &gate_report.digest;
+    let mut lines = Vec::new();
     let name_width = grid.series.iter().map(|series| width(&sanitize_line(&series.name)));
     let name_width = name_width.max().unwrap_or_default().clamp(6, (columns / 2).max(6));
     let header = format!("{}  status   good runs  last good run", pad("target", name_width));

@@ -115,8 +115,9 @@ fn failing_spec(
     failures: &[Failure<'_>],
     common: &str,
 ) -> FailingSpec {
-    let (mut states, mut messages, mut other_messages) =
-        (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
+    let mut states = BTreeSet::new();
+    let mut messages = BTreeSet::new();
+    let mut other_messages = BTreeMap::new();
     for Failure { target, attempt, .. } in failures {
         let message = attempt.message();
         let masked = mask_variable_parts(&message);

@@ -55,11 +55,13 @@ impl<'a> OutcomeTable<'a> {
             }
             let mut names = BTreeSet::new();
             if let Some(duplicate) = run.targets.iter().find(|target| !names.insert(&target.name)) {
-                let (run, target) = (run.id.clone(), duplicate.name.clone());
+                let run = run.id.clone();
+                let target = duplicate.name.clone();
                 return Err(CompareError::SameTarget { run, target });
             }
         }
-        let (runs, earlier) = (oldest_first(runs), oldest_first(earlier));
+        let runs = oldest_first(runs);
+        let earlier = oldest_first(earlier);
         let targets = targets_of(&runs);
         if targets.is_empty() {
             return Err(CompareError::NoTarget);
@@ -141,7 +143,8 @@ impl<'a> OutcomeTable<'a> {
         let summaries = labelled_targets.map(|(((run, target), id), labels)| {
             let nodes =
                 target.tests.iter().filter(|test| test.role != TestRole::Test && test.has_failed());
-            let (mut counts, failed_suite_nodes) = (target.counts(), nodes.count() as u32);
+            let mut counts = target.counts();
+            let failed_suite_nodes = nodes.count() as u32;
             counts.failed += counts.lost + failed_suite_nodes;
             let incomplete = match &target.end {
                 TargetRunStatus::Running => Some("it has not ended".to_owned()),

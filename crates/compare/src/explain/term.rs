@@ -182,8 +182,8 @@ fn add_version_terms(values: &TargetsByValue<'_>, add: &mut impl FnMut(LabelPred
     };
     for index in 1..sorted.len() {
         let (old, new) = sorted.split_at(index);
-        let (last_old_version, first_new_version) =
-            (old[index - 1].1.unwrap_or_default(), new[0].1.unwrap_or_default());
+        let last_old_version = old[index - 1].1.unwrap_or_default();
+        let first_new_version = new[0].1.unwrap_or_default();
         if let (Some(old), Some(new)) = (union(old), union(new)) {
             add(LabelPredicate::AtMost(last_old_version.to_owned()), old);
             add(LabelPredicate::AtLeast(first_new_version.to_owned()), new);

@@ -33,8 +33,8 @@ pub(super) fn without_reruns<'t, 'a>(
     timeline: &'t TargetTimeline<'a>,
     thresholds: &TrendThresholds,
 ) -> (Vec<&'t RunCoverage<'a>>, Option<Rerun>) {
-    let (mut runs, mut suspected_reruns) =
-        (Vec::<&RunCoverage<'_>>::new(), Vec::<&RunCoverage<'_>>::new());
+    let mut runs = Vec::<&RunCoverage<'_>>::new();
+    let mut suspected_reruns = Vec::<&RunCoverage<'_>>::new();
     let mut usual_size = 0;
     for coverage in &timeline.runs {
         let baseline = runs.iter().rfind(|earlier| earlier.is_complete);

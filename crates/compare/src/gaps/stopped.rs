@@ -182,7 +182,8 @@ impl TrackedSpec<'_> {
 /// All specs that have ever run, by their newest names.
 fn track_specs<'a>(runs: &[&'a RunCoverage<'_>]) -> BTreeMap<&'a str, TrackedSpec<'a>> {
     let mut tracked: BTreeMap<&str, TrackedSpec<'_>> = BTreeMap::new();
-    let (mut excluded, mut previous) = (ExcludedSpecCache::default(), None::<&RunCoverage<'_>>);
+    let mut excluded = ExcludedSpecCache::default();
+    let mut previous = None::<&RunCoverage<'_>>;
     for (index, run) in runs.iter().copied().enumerate() {
         let is_missing =
             |name: &&str| run.outcome(name).is_none() && excluded.cause(run, name).is_none();

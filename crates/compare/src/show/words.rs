@@ -38,7 +38,8 @@ pub(super) fn describe_scope(comparison: &Comparison) -> String {
 
 /// The result, on a single line.
 pub(super) fn describe_result(comparison: &Comparison) -> String {
-    let (differing, everywhere) = (comparison.differing, comparison.failing_everywhere);
+    let differing = comparison.differing;
+    let everywhere = comparison.failing_everywhere;
     let fail = |number| if number == 1 { "fails" } else { "fail" };
     let has_nodes = comparison.targets.iter().any(|target| target.failed_suite_nodes > 0);
     let specs = |number| match has_nodes {
@@ -62,7 +63,8 @@ pub(super) fn describe_result(comparison: &Comparison) -> String {
 
 /// Puts the explanation of a group's failures into words.
 pub fn describe_explanation(group: &FailureGroup) -> Sentences {
-    let (failing, passing) = (group.failing.len(), group.passing.len());
+    let failing = group.failing.len();
+    let passing = group.passing.len();
     match &group.explanation {
         Explanation::Everywhere if failing == 1 => Sentences {
             headline: "no other target has a result".to_owned(),

@@ -51,7 +51,9 @@ pub struct RenamedTest {
 pub fn diff(old: &Catalog, new: &Catalog) -> Diff {
     let texts = |catalog| Catalog::tests(catalog).map(|test| test.text.as_str());
     let new_text_by_old = newest_test_names([texts(old).collect::<Vec<_>>(), texts(new).collect()]);
-    let (mut removed, mut renamed, mut unchanged) = (Vec::new(), Vec::new(), 0);
+    let mut removed = Vec::new();
+    let mut renamed = Vec::new();
+    let mut unchanged = 0;
     for test in old.tests() {
         let new_test =
             new_text_by_old.get(test.text.as_str()).and_then(|text| new.tests.get(*text));

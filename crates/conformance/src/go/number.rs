@@ -37,7 +37,8 @@ fn without_underscores(text: &str, is_digit: fn(&char) -> bool) -> Option<String
     while let Some(part) = parts.next() {
         joined.push_str(part);
         if let Some(next) = parts.peek() {
-            let (before, after) = (part.chars().next_back(), next.chars().next());
+            let before = part.chars().next_back();
+            let after = next.chars().next();
             (before.as_ref().is_some_and(is_digit) && after.as_ref().is_some_and(is_digit))
                 .then_some(())?;
         }

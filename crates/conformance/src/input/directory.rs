@@ -25,7 +25,8 @@ pub(super) fn read(root: &Path) -> Result<Vec<Evidence>, InputError> {
     while let Some(entry) = entries.next() {
         collector.count_entry()?;
         let entry = entry.map_err(WalkError::from).map_err(unreadable)?;
-        let (path, kind) = (entry.path(), entry.file_type());
+        let path = entry.path();
+        let kind = entry.file_type();
         if kind.is_dir() && SKIPPED_DIRS.iter().any(|skipped| entry.file_name() == *skipped) {
             entries.skip_current_dir();
         } else if kind.is_dir() && entry.depth() > MAX_TREE_DEPTH {

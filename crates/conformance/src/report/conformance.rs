@@ -83,7 +83,8 @@ pub fn diff_text(
     to: &CatalogOrigin,
     diff: &Diff,
 ) -> io::Result<()> {
-    let (from, to) = (printable(&from.to_string()), printable(&to.to_string()));
+    let from = printable(&from.to_string());
+    let to = printable(&to.to_string());
     writeln!(
         out,
         "from {from} to {to}: {} added, {} removed, {} renamed, {} unchanged",

@@ -42,7 +42,8 @@ pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
         sink.mark_not_checked(&[Rule::LogVerbose], "e2e.log is empty");
         return sink.mark_not_checked(&rules, "e2e.log is empty");
     }
-    let (junit_file, log_file) = (context.path(junit_name), context.path(log_name));
+    let junit_file = context.path(junit_name);
+    let log_file = context.path(log_name);
     let files = LogAndJunit { junit, junit_file, log, log_file };
     sink.check(Rule::LogVerbose, |findings| {
         let passed = context.passed_tests().len();

@@ -86,7 +86,8 @@ impl TargetFileWriter {
     pub fn add(&mut self, path: &str, data: &[u8]) -> Result<(), AddError> {
         let invalid_path = || AddError::Path { path: path.chars().take(200).collect() };
         let (files, bytes) = &mut self.used[subdirectory_index(path).ok_or_else(invalid_path)?];
-        let (requested, size) = (self.directory.join(path), data.len() as u64);
+        let requested = self.directory.join(path);
+        let size = data.len() as u64;
         let mut destination = requested.clone();
         for number in 2.. {
             let Ok(existing) = fs::symlink_metadata(&destination) else { break };

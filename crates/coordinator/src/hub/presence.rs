@@ -143,8 +143,9 @@ impl HubTask {
 
     /// Makes every run tell its watchers what it waits for.
     pub(super) fn report_waits(&mut self) {
-        let (now, timeout, outage) =
-            (self.clock.now(), self.worker_timeout(), self.ledger.outage());
+        let now = self.clock.now();
+        let timeout = self.worker_timeout();
+        let outage = self.ledger.outage();
         for run in self.runs.values_mut() {
             run.report_silent_workers(&self.workers, timeout, now);
             run.report_clusters_with_workers(&self.workers);

@@ -169,7 +169,8 @@ impl Forecasts {
     /// Creates the state before any target has a plan. A `recovered` run (resumed or taken over) gets no initial
     /// forecasts, because some of its specs have already run.
     pub(super) fn new(scenario: Scenario, environment: Environment, recovered: bool) -> Self {
-        let (scenario, next_due) = (Arc::new(scenario), Moment::default());
+        let scenario = Arc::new(scenario);
+        let next_due = Moment::default();
         let next_initial = (!recovered).then_some(InitialForecastStage::Schedule);
         Self {
             scenario,
@@ -185,7 +186,8 @@ impl Forecasts {
     }
 
     fn take_initial_request(&mut self) -> Option<ForecastRequest> {
-        let (initial, scenario) = (self.next_initial.take()?, Arc::clone(&self.scenario));
+        let initial = self.next_initial.take()?;
+        let scenario = Arc::clone(&self.scenario);
         Some(match initial {
             InitialForecastStage::Schedule => {
                 ForecastRequest::Schedule(scenario, self.environment.clone())
@@ -334,8 +336,8 @@ impl ActiveRun {
         for target in self.target_ids() {
             self.forecasts.throughput.measure(&scheduler, target, now);
         }
-        let (scenario, throughput) =
-            (Arc::clone(&self.forecasts.scenario), self.forecasts.throughput.clone());
+        let scenario = Arc::clone(&self.forecasts.scenario);
+        let throughput = self.forecasts.throughput.clone();
         Some(ForecastRequest::Remaining { scheduler, scenario, throughput, targets, now })
     }
 

@@ -35,7 +35,8 @@ impl ActiveRun {
         for worker in workers {
             self.clear_worker_refusal(target, &worker);
         }
-        let (target, cluster) = (self.target_name(target), self.cluster_name(cluster));
+        let target = self.target_name(target);
+        let cluster = self.cluster_name(cluster);
         self.warn_once(format!("for target {target}, cluster {cluster} is no longer set aside"));
     }
 
@@ -50,7 +51,8 @@ impl ActiveRun {
             state.unhealthy_clusters.insert(cluster);
         }
         let reason = format!("set aside: {reason}");
-        let (target_name, cluster_name) = (self.target_name(target), self.cluster_name(cluster));
+        let target_name = self.target_name(target);
+        let cluster_name = self.cluster_name(cluster);
         self.warn_once(format!("for target {target_name}, cluster {cluster_name} is {reason}"));
         for worker in self.workers_of(cluster) {
             self.record_worker_refusal(target, &worker, cluster, reason.clone());

@@ -38,7 +38,8 @@ impl ActiveRun {
         cluster: ClusterId,
         identity: ClusterIdentity,
     ) {
-        let (name, ClusterIdentity { uid, git_version }) = (self.cluster_name(cluster), &identity);
+        let name = self.cluster_name(cluster);
+        let ClusterIdentity { uid, git_version } = &identity;
         let earlier = self.identities.tested.iter().filter(|earlier| {
             earlier.cluster == cluster
                 && earlier.identity != identity
@@ -79,8 +80,9 @@ impl ActiveRun {
         let sessions = sessions.map(|(session, _)| *session);
         if current.get(&cluster).is_some_and(|identity| tested.record(cluster, identity, sessions))
         {
-            let (subject, version, bytes) =
-                (TestedClusters::KEY, tested.version(), tested.encode());
+            let subject = TestedClusters::KEY;
+            let version = tested.version();
+            let bytes = tested.encode();
             let attachments = vec![UncompressedAttachment { subject, version, bytes }];
             self.queue_effect(Effect { attachments, ..Effect::default() });
         }

@@ -25,7 +25,8 @@ impl ActiveRun {
             "" => format!("it is longer than {} bytes (limits.spoolLimit)", self.spec.limits.spool),
             error => error.to_owned(),
         };
-        let (target, cluster) = (self.target_name(target), self.cluster_name(cluster));
+        let target = self.target_name(target);
+        let cluster = self.cluster_name(cluster);
         self.warn_once(format!(
             "output of process {process} of target {target} on cluster {cluster} is cut off: {reason}"
         ));

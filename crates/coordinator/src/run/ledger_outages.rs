@@ -13,7 +13,8 @@ impl ActiveRun {
         let of_workers = workers.ledger_outages().filter(|_| !workers.is_ledger_down);
         let of_workers = of_workers.filter_map(|(hello, reason)| {
             self.cluster_named(&hello.cluster).filter(|cluster| self.needs_cluster(*cluster))?;
-            let (worker, cluster) = (&hello.worker, &hello.cluster);
+            let worker = &hello.worker;
+            let cluster = &hello.cluster;
             Some(format!("worker {worker} of cluster {cluster} cannot store results: {reason}"))
         });
         let current = outage.map(str::to_owned).into_iter().chain(of_workers);

@@ -152,14 +152,16 @@ impl ActiveRun {
         reason: String,
     ) {
         self.scheduler.note_worker_refusal(target, worker);
-        let (worker_name, shown_reason) = (worker.0.clone(), reason.clone());
+        let worker_name = worker.0.clone();
+        let shown_reason = reason.clone();
         self.publish(EventKind::WorkerRefused {
             worker: worker_name,
             cluster,
             target,
             reason: shown_reason,
         });
-        let (worker, reason) = (worker.clone(), Some(reason));
+        let worker = worker.clone();
+        let reason = Some(reason);
         self.record_incident(Incident::WorkerRefused { target, worker, cluster, reason });
     }
 
@@ -187,7 +189,8 @@ impl ActiveRun {
         if was_refused {
             self.publish(EventKind::WorkerAccepted { worker: worker.0.clone(), target });
         }
-        let (worker, reason) = (worker.clone(), None);
+        let worker = worker.clone();
+        let reason = None;
         self.record_incident(Incident::WorkerRefused { target, worker, cluster, reason });
     }
 

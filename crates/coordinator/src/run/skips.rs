@@ -67,8 +67,8 @@ impl ActiveRun {
     /// withheld, and a retry's result replaces the withheld skip of the same spec. Must be called before the scheduler
     /// learns of the completion.
     pub(super) fn show_attempt_completed(&mut self, attempt: AttemptId) {
-        let (group, is_retry) =
-            ((attempt.target, attempt.group), self.scheduler.is_skip_retry(attempt));
+        let group = (attempt.target, attempt.group);
+        let is_retry = self.scheduler.is_skip_retry(attempt);
         for finished in self.take_deferred_results(attempt) {
             let pending_skips = self.deferred_results.skips_being_retried.entry(group).or_default();
             if finished.is_skip() {
@@ -111,7 +111,8 @@ impl ActiveRun {
 
     fn warn_of_skip(&mut self, skip: &FinishedSpec) {
         let EventKind::SpecDone { cluster, spec, message, .. } = &skip.event else { return };
-        let (target, reason) = (skip.attempt.target, message.lines().next().unwrap_or_default());
+        let target = skip.attempt.target;
+        let reason = message.lines().next().unwrap_or_default();
         let reason_suffix = if reason.is_empty() { String::new() } else { format!(": {reason}") };
         let shown = &mut self.deferred_results.shown_skip_reasons;
         if shown.len() < MAX_SKIP_WARNINGS && shown.insert((target, *cluster, reason.to_owned())) {

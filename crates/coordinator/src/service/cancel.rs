@@ -30,7 +30,8 @@ impl CoordinatorService {
             run: run.clone(),
             change: Change::Cancel { by, force, at: wall_time() },
         };
-        let (ledger, commands) = (&self.hub.ledger, std::slice::from_ref(&cancel));
+        let ledger = &self.hub.ledger;
+        let commands = std::slice::from_ref(&cancel);
         let replies = if force {
             match tokio::time::timeout(LEDGER_TIMEOUT, ledger.propose(commands)).await {
                 Ok(replies) => replies,

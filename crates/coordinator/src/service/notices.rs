@@ -13,7 +13,8 @@ impl CoordinatorService {
     pub(super) async fn receive_notice(&self, request: Request<TellRequest>) -> Result<(), Status> {
         let peer = request.extensions().get::<Peer>().cloned();
         let TellRequest { run, target, remark_json } = request.into_inner();
-        let (run, target) = (RunId(run), TargetId(target));
+        let run = RunId(run);
+        let target = TargetId(target);
         self.authorize_upload(peer.clone(), &run, target, "remarks").await?;
         let json = Some(remark_json).filter(|json| json.len() <= MAX_REMARK_BYTES);
         let notice = json.and_then(|json| serde_json::from_slice(&json).ok()).ok_or_else(|| {

@@ -79,7 +79,8 @@ impl Store {
         let rows = statement.query_map(
             params![encode_release(scope.release), scope.run, operation, test],
             |row| {
-                let (test, operation) = (row.get(0)?, row.get(1)?);
+                let test = row.get(0)?;
+                let operation = row.get(1)?;
                 Ok(OperationUsage { test, operation, requests: row.get(2)?, by: row.get(3)? })
             },
         )?;

@@ -151,7 +151,8 @@ impl SummaryBuilder<'_> {
             keys.push((key, example));
             keys.len() - 1
         });
-        let (minute, identity) = (record.minute(), record.identity_hash());
+        let minute = record.minute();
+        let identity = record.identity_hash();
         self.summary.requests.push(Request { minute, identity_hash: identity, key_index: key });
         self.extend_time_range(&record.request_received_timestamp);
     }

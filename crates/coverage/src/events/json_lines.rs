@@ -71,7 +71,8 @@ pub(super) struct JsonLinesReader<R> {
 
 impl<R: Read> JsonLinesReader<R> {
     pub(super) fn new(input: R, depth: usize) -> Self {
-        let (chunk, output) = (vec![0; CHUNK_BYTES], Vec::new());
+        let chunk = vec![0; CHUNK_BYTES];
+        let output = Vec::new();
         Self { input, depth, state: ScanState::default(), chunk, output, consumed: 0 }
     }
 

@@ -23,7 +23,9 @@ impl<'a> Part<'a> {
     /// Reads `TIME STREAM TAG TEXT`, as containerd and CRI-O write it.
     fn from_cri(line: &'a [u8]) -> Option<Self> {
         let mut words = line.splitn(4, |byte| *byte == b' ').skip(1);
-        let (stream, tag, text) = (words.next()?, words.next()?, words.next()?);
+        let stream = words.next()?;
+        let tag = words.next()?;
+        let text = words.next()?;
         let text = text.strip_suffix(b"\n").unwrap_or(text);
         (matches!(stream, b"stdout" | b"stderr") && matches!(tag, b"P" | b"F")).then(|| Self {
             is_stderr: stream == b"stderr",

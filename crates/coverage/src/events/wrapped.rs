@@ -84,8 +84,8 @@ fn extract_from_value(
     remaining_depth: usize,
     on_event: &mut EventCallback<'_>,
 ) -> Result<(), LineError> {
-    let (json, remaining_depth) =
-        (json.get(), remaining_depth.checked_sub(1).ok_or(LineError::Other)?);
+    let json = json.get();
+    let remaining_depth = remaining_depth.checked_sub(1).ok_or(LineError::Other)?;
     let to_problem = |error| classify_error(&error);
     match json.as_bytes().first() {
         Some(b'"') => extract_from_text(

@@ -48,7 +48,10 @@ pub fn built_in_releases() -> Vec<MinorRelease> {
 fn parse_row(line: &'static str) -> Vec<BuiltInOperation> {
     let mut cells = line.split('\t');
     let mut cell = || cells.next().unwrap_or_default();
-    let (path, releases, kind, names) = (cell(), parse_release_ranges(cell()), cell(), cell());
+    let path = cell();
+    let releases = parse_release_ranges(cell());
+    let kind = cell();
+    let names = cell();
     let entries = names.split(' ').filter_map(|name| {
         let (method, name) = name.split_once('=')?;
         let operation = operation(Method::named(method)?, name, path, kind);

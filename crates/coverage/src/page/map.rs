@@ -62,8 +62,8 @@ fn group_button(name: &str, members: &[&OperationCoverage]) -> Markup {
 }
 
 fn operation_link(coverage: &OperationCoverage, row: usize) -> Markup {
-    let ((state, legend), name) =
-        (state_and_legend(coverage), escape_unprintable(&coverage.operation));
+    let (state, legend) = state_and_legend(coverage);
+    let name = escape_unprintable(&coverage.operation);
     html! { a class=(state.class()) href={ "#o" (row) } tabindex="-1" title={ (name) ": " (legend) } { span { (name) } } }
 }
 

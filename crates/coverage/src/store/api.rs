@@ -21,7 +21,8 @@ pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
         .prepare("select release from releases")?
         .query_map([], |row| row.get(0))?
         .collect::<Result<_, _>>()?;
-    let (mut missing, mut had_borrowed) = (Vec::new(), false);
+    let mut missing = Vec::new();
+    let mut had_borrowed = false;
     for release in built_in_releases() {
         let has_borrowed = borrowed_from(database, release)?.is_some();
         missing.extend(

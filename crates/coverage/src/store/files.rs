@@ -30,7 +30,8 @@ pub(super) fn find_log_files(paths: &[PathBuf]) -> Result<LogFiles, StoreError> 
             let entry = entry
                 .map_err(WalkError::from)
                 .map_err(|WalkError { path, source }| StoreError::Read { path, source })?;
-            let (is_dir, path) = (entry.file_type().is_dir(), entry.into_path());
+            let is_dir = entry.file_type().is_dir();
+            let path = entry.into_path();
             if path.is_file() && is_log_or_archive(&path) {
                 files.logs.push(path);
             } else if !is_dir && has_content(&path) && has_log_name(&path) {

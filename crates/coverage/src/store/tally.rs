@@ -116,7 +116,8 @@ impl RequestTally {
         database: &Connection,
         run: i64,
     ) -> rusqlite::Result<bool> {
-        let (mut ids, mut changed) = (RowIds::new(database)?, 0);
+        let mut ids = RowIds::new(database)?;
+        let mut changed = 0;
         let mut write = database.prepare(
             "insert into owners values (?, ?, ?)
              on conflict do update set spec = 0 where spec not in (0, excluded.spec)",

@@ -50,7 +50,8 @@ impl<R: Read> Records<R> {
             .flexible(true)
             .from_reader(Cursor::new(start).chain(input));
 
-        let (mut header, mut record) = (StringRecord::new(), StringRecord::new());
+        let mut header = StringRecord::new();
+        let mut record = StringRecord::new();
         for _ in 0..HEADER_SEARCH_ROWS {
             if !csv.read_record(&mut record)? {
                 break;

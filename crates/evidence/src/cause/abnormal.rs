@@ -87,7 +87,8 @@ pub fn held_object(object: &Value) -> Option<String> {
         name.contains('/') && !name.contains("kubernetes.io/") && !name.contains("k8s.io/")
     };
     let finalizer = json_items(&metadata["finalizers"]).iter().map(json_str).find(is_foreign)?;
-    let (kind, name) = (json_str(&object["kind"]), json_str(&metadata["name"]));
+    let kind = json_str(&object["kind"]);
+    let name = json_str(&metadata["name"]);
     metadata["deletionTimestamp"]
         .is_string()
         .then(|| format!("{kind} {name} is deleted, but the finalizer {finalizer} holds it"))

@@ -56,7 +56,8 @@ fn match_strength(
     failure: ReportedFailure<'_>,
     observed: FailureObservations<'_>,
 ) -> Option<MatchStrength> {
-    let (spec, message) = (observed.spec, failure.message);
+    let spec = observed.spec;
+    let message = failure.message;
     if !spec.is_within(&unmet.nodes) || requirement.exempt_specs.is_match(&spec.name) {
         return None;
     }

@@ -139,7 +139,8 @@ async fn run_processes(
     shared: &Arc<ServerState>,
     context: &mut GinkgoCliContext<'_>,
 ) -> Result<Vec<ProcessExit>, Error> {
-    let (mut commands, mut output_pipes) = (Vec::new(), Vec::new());
+    let mut commands = Vec::new();
+    let mut output_pipes = Vec::new();
     let listener =
         TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.or_fail(ErrorKind::Environment)?;
     let host = listener.local_addr().or_fail(ErrorKind::Environment)?;
@@ -151,13 +152,16 @@ async fn run_processes(
         commands.push(command);
         output_pipes.push(output);
     }
-    let (mut server, mut processes, mut statuses) = (JoinSet::new(), Vec::new(), Vec::new());
+    let mut server = JoinSet::new();
+    let mut processes = Vec::new();
+    let mut statuses = Vec::new();
     let mut children = ChildProcesses::start(commands, context.interrupts.clone())?;
     let mut awaited_processes = BTreeMap::new();
     for (index, (pid, output)) in children.pids().zip(output_pipes).enumerate() {
         let (sender, status) = watch::channel(None);
         statuses.push(sender);
-        let (shared, pid) = (Arc::clone(shared), pid.as_raw());
+        let shared = Arc::clone(shared);
+        let pid = pid.as_raw();
         let process = ProcessHandler {
             index,
             pid,
@@ -352,7 +356,8 @@ impl ProcessHandler {
         &mut self,
         NewClient(mut connection, call, body): NewClient,
     ) -> Result<(), Error> {
-        let (mut progress, mut held_call) = (self.shared.progress.subscribe(), None);
+        let mut progress = self.shared.progress.subscribe();
+        let mut held_call = None;
         connection.codec.omit_specs(true);
         connection.answer(call, self.answer(call, body)?).await.map_err(unknown_protocol_error)?;
         loop {

@@ -139,8 +139,8 @@ impl ParallelSession {
             Request::DidRun(spec) => self.on_did_run(index, spec)?,
             Request::SuiteDidEnd(suite) => {
                 self.counter.stop_guessing();
-                let (process, mut report) =
-                    (&mut self.processes[index], Report::parse(&suite.raw)?);
+                let process = &mut self.processes[index];
+                let mut report = Report::parse(&suite.raw)?;
                 let streamed_specs = process.take_specs();
                 if report.specs.is_empty() {
                     report.specs = streamed_specs;
@@ -216,7 +216,8 @@ impl ParallelSession {
         let reports =
             Vec::from_iter(self.processes.iter_mut().filter_map(|process| process.report.take()));
         let total = reports.iter().map(|report| report.suite.pre_run_stats.total_specs).max();
-        let (reported, total) = (observed_specs.specs().count() as i64, total.unwrap_or_default());
+        let reported = observed_specs.specs().count() as i64;
+        let total = total.unwrap_or_default();
         let mut report = merge_reports(reports);
         let failure_reason = if self.has_different_trees {
             Some(DIFFERENT_TREES_MESSAGE.to_owned())
@@ -358,14 +359,16 @@ fn failure_report(
 ) -> Result<Vec<u8>, ReportError> {
     let output = shorten_crash_output(&exit.output);
     let (output_before_crash, panic) = split_at_crash(&output);
-    let (message, output) =
-        (format!("{reason}\n{panic}").trim_end().to_owned(), output_before_crash.to_owned());
+    let message = format!("{reason}\n{panic}").trim_end().to_owned();
+    let output = output_before_crash.to_owned();
     let Some(spec) = running else {
         return Ok(
             FailedProcess { reason: message, output, process: number, ended: exit.time }.report()
         );
     };
-    let (start_time, end_time, parallel_process) = (exit.time, exit.time, number.into());
+    let start_time = exit.time;
+    let end_time = exit.time;
+    let parallel_process = number.into();
     SyntheticOutcome {
         state: SpecState::Failed,
         message,

@@ -43,8 +43,8 @@ pub(crate) async fn run(
     let modified_before = report.as_ref().and_then(|(_, path)| modification_time(path));
     let started_at = Instant::now();
     let (status, output) = run_process(suite, &filter, context).await?;
-    let (mut outcome, elapsed) =
-        (SuiteExit::from_process(status, output.has_no_tests()), started_at.elapsed());
+    let mut outcome = SuiteExit::from_process(status, output.has_no_tests());
+    let elapsed = started_at.elapsed();
 
     let report =
         report.filter(|(_, path)| path.is_file() && modification_time(path) != modified_before);

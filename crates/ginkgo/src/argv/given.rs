@@ -16,7 +16,8 @@ pub const REPORT_FLAGS: [&str; 2] = ["ginkgo.json-report", "ginkgo.junit-report"
 
 /// Removes the flags with these names, and returns their values in order.
 pub fn take_flag_values(args: &mut Vec<String>, names: &[&str]) -> Vec<String> {
-    let (mut values, mut remaining_args) = (Vec::new(), std::mem::take(args).into_iter());
+    let mut values = Vec::new();
+    let mut remaining_args = std::mem::take(args).into_iter();
     while let Some(arg) = remaining_args.next() {
         match parse_flag(&arg).filter(|(name, _)| names.contains(name)) {
             Some((_, Some(value))) => values.push(value.to_owned()),
@@ -85,7 +86,8 @@ pub fn parse_go_bool(text: &str) -> Option<bool> {
 /// Parses a Go duration, such as `1h30m` or `1.5s`. It must not be negative.
 pub fn parse_go_duration(text: &str) -> Option<Duration> {
     let is_number_char = |c: char| c.is_ascii_digit() || c == '.';
-    let (mut unparsed, mut total) = (text.strip_prefix('+').unwrap_or(text), Duration::ZERO);
+    let mut unparsed = text.strip_prefix('+').unwrap_or(text);
+    let mut total = Duration::ZERO;
     if unparsed == "0" {
         return Some(total);
     }

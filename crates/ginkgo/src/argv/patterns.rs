@@ -26,7 +26,8 @@ pub fn exact_skip_patterns<'a>(
         if first.len() > max_length {
             return Err(too_long_error(&format!("^{suite} {first}$")));
         }
-        let (mut length, mut alternatives) = (first.len(), vec![first]);
+        let mut length = first.len();
+        let mut alternatives = vec![first];
         while alternatives.len() < MAX_TEXTS_PER_PATTERN
             && let Some(text) = texts.next_if(|text| length + 1 + text.len() <= max_length)
         {

@@ -14,7 +14,8 @@ use crate::spec::{CodeLocation, SpecHeader, SpecKey};
 type SpecIdentity = (SpecKey, Vec<CodeLocation>, Vec<String>, Vec<String>);
 
 fn identity(spec: &SpecHeader) -> SpecIdentity {
-    let (locations, texts) = (&spec.container_hierarchy_locations, &spec.container_hierarchy_texts);
+    let locations = &spec.container_hierarchy_locations;
+    let texts = &spec.container_hierarchy_texts;
     (spec.key(), locations.clone(), texts.clone(), spec.labels())
 }
 

@@ -274,7 +274,8 @@ fn find_message(input: &[u8]) -> Result<Option<Range<usize>>, RpcError> {
 
 /// Reads an `rpc.Request`.
 fn read_call(mut reader: GobReader<'_>) -> Result<Call, RpcError> {
-    let (mut name, mut sequence) = (&b""[..], 0);
+    let mut name = &b""[..];
+    let mut sequence = 0;
     reader.each_field(|index, reader| {
         match index {
             0 => name = reader.bytes()?,

@@ -101,12 +101,13 @@ fn print_spec<W: Write>(
 ) -> Result<(), RenderError> {
     let ConsoleSettings { verbosity, silence_skips, force_newlines, node_events, .. } =
         out.settings;
-    let (skipped, failed) = (spec.state == SpecState::Skipped, spec.state.is_failure());
+    let skipped = spec.state == SpecState::Skipped;
+    let failed = spec.state.is_failure();
     if skipped && silence_skips {
         return Ok(());
     }
-    let (verbose, very_verbose) =
-        (verbosity >= Verbosity::Verbose, verbosity == Verbosity::VeryVerbose);
+    let verbose = verbosity >= Verbosity::Verbose;
+    let very_verbose = verbosity == Verbosity::VeryVerbose;
     let detail = match (very_verbose, node_events) {
         (true, _) => TimelineDetail::VeryVerbose,
         (_, true) => TimelineDetail::WithNodeEvents,

@@ -42,13 +42,16 @@ pub(super) fn print_full<W: Write>(
     failure: &Failure,
     with_additional: bool,
 ) -> io::Result<()> {
-    let (palette, style) = (out.palette, state_style(state));
+    let palette = out.palette;
+    let style = state_style(state);
     out.styled_block(indent, style, format_args!("[{}] {}", state_label(state), failure.message))?;
-    let (node, location) = (failure.failure_node_type, &failure.location);
+    let node = failure.failure_node_type;
+    let location = &failure.location;
     let time = failure.timeline_location.time.format_for_console();
     if out.settings.github_output {
         let level = if state == SpecState::Skipped { "notice" } else { "error" };
-        let (file, line) = (&location.file_name, location.line_number);
+        let file = &location.file_name;
+        let line = location.line_number;
         out.write_github_command(
             indent,
             &format!("::{level} file={file},line={line}::{node} {time}"),

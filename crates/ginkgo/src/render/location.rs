@@ -81,7 +81,8 @@ fn levels(report: &SpecReport, palette: Palette) -> (Vec<Level<'_>>, usize) {
             .map(|lists| lists.get(index).and_then(Option::as_deref).unwrap_or_default()),
         }
     }));
-    let (failure, leaf_index) = (&report.failure, levels.len());
+    let failure = &report.failure;
+    let leaf_index = levels.len();
     let shows_type = report.leaf_node_type.is_suite_level()
         || failure.failure_node_context == FailureContext::LeafNode;
     levels.push(Level {
@@ -117,7 +118,8 @@ fn levels(report: &SpecReport, palette: Palette) -> (Vec<Level<'_>>, usize) {
 
 /// The location below the texts, without a line end.
 fn location_lines(report: &SpecReport, shown_location: ShownLocation, palette: Palette) -> String {
-    let (failure, leaf) = (&report.failure, &report.leaf_node_location);
+    let failure = &report.failure;
+    let leaf = &report.leaf_node_location;
     let failed_node = &failure.failure_node_location;
     if shown_location == ShownLocation::Failure {
         palette.paint("gray", &failure.location)

@@ -10,7 +10,8 @@ use crate::report::GoTime;
 pub(crate) fn log_order<S: ReportSource + ?Sized>(source: &S) -> Vec<usize> {
     let mut order: Vec<usize> = (0..source.len()).collect();
     order.sort_by(|&a, &b| {
-        let (a, b) = (source.summary(a), source.summary(b));
+        let a = source.summary(a);
+        let b = source.summary(b);
         match (a.is_unselected(), b.is_unselected()) {
             (true, true) => Ordering::Equal,
             (true, false) => Ordering::Less,

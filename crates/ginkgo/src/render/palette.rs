@@ -54,7 +54,8 @@ impl Palette {
         if !text.contains("{{") {
             return Cow::Borrowed(text);
         }
-        let (mut out, mut rest) = (String::new(), text);
+        let mut out = String::new();
+        let mut rest = text;
         while let Some(start) = rest.find("{{") {
             out.push_str(&rest[..start]);
             rest = &rest[start..];

@@ -146,7 +146,8 @@ fn print_event<W: Write>(
         )
     };
     let next_attempt_text = |style, outcome, verb| {
-        let (attempt, outcome) = (event.attempt, out.palette.paint(style, outcome));
+        let attempt = event.attempt;
+        let outcome = out.palette.paint(style, outcome);
         format!(
             "\n{bold}Attempt #{attempt} {outcome}{bold}.  {verb} ↺{reset} {gray}@ {time}{reset}\n\n"
         )

@@ -93,7 +93,8 @@ fn escape(out: &mut impl Write, mut text: &[u8]) -> io::Result<()> {
 
 fn escape_str(out: &mut impl Write, text: &str) -> io::Result<()> {
     let bytes = text.as_bytes();
-    let (mut written, mut index) = (0, 0);
+    let mut written = 0;
+    let mut index = 0;
     while index < bytes.len() {
         if !MAY_NEED_ESCAPE[usize::from(bytes[index])] {
             index += 1;

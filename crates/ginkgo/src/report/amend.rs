@@ -77,8 +77,8 @@ pub fn with_further_failure(
 ) -> Result<Vec<u8>, ReportError> {
     amend(report, |fields| {
         let other: Fields = serde_json::from_slice(other)?;
-        let (failure, place) =
-            (get(&other, "Failure")?, &get(fields, "Failure")?["TimelineLocation"]);
+        let failure = get(&other, "Failure")?;
+        let place = &get(fields, "Failure")?["TimelineLocation"];
         let mut failure = failure.as_object().cloned().unwrap_or_default();
         let message = failure.get("Message").and_then(Value::as_str).unwrap_or_default();
         let message = format!("In another attempt, on cluster {cluster}: {message}");

@@ -62,8 +62,8 @@ impl SpecReport {
         let restarts = Vec::from_iter(restarts.map(|event| &event.timeline_location));
         let index_at = |order: i64| restarts.partition_point(|restart| restart.order < order);
         let mut attempts = Vec::from_iter((0..=restarts.len()).map(|index| {
-            let (start, end) =
-                (index.checked_sub(1).map(|index| restarts[index]), restarts.get(index));
+            let start = index.checked_sub(1).map(|index| restarts[index]);
+            let end = restarts.get(index);
             ReportedAttempt {
                 state: if end.is_some() { SpecState::Passed } else { self.state },
                 output: start.map_or(0, |at| at.offset)..end.map_or(i64::MAX, |at| at.offset),
@@ -78,7 +78,8 @@ impl SpecReport {
         for entry in
             self.report_entries.iter().filter(|entry| entry.visibility != EntryVisibility::Never)
         {
-            let (name, value) = (entry.name.clone(), entry.value.representation.clone());
+            let name = entry.name.clone();
+            let value = entry.value.representation.clone();
             attempts[index_at(entry.timeline_location.order)]
                 .entries
                 .push(AttemptEntry { name, value });

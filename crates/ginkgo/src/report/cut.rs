@@ -171,7 +171,8 @@ impl ReportTruncator {
                 if self.open_containers.len() == self.spec_depth {
                     self.removed_by_field.clear();
                 }
-                let (start, is_list) = (self.out.len(), byte == b'[');
+                let start = self.out.len();
+                let is_list = byte == b'[';
                 self.open_containers.push(OpenContainer {
                     start,
                     is_list,
@@ -297,7 +298,9 @@ impl OpenString {
         max_part_bytes: usize,
     ) -> Option<&'a [u8]> {
         // This loop sees every byte of a report, so it avoids function calls for ordinary bytes.
-        let (mut index, mut copied, mut written) = (0, 0, out.len() - self.part_start);
+        let mut index = 0;
+        let mut copied = 0;
+        let mut written = out.len() - self.part_start;
         while index < bytes.len() {
             let byte = bytes[index];
             self.escape = match self.escape {

@@ -47,7 +47,8 @@ pub fn format_nanos(nanos: i64) -> String {
 
 /// `value / unit` with all digits, but without trailing zeros; `unit` is a power of ten.
 fn format_quotient(value: u64, unit: u64) -> String {
-    let (whole, remainder) = (value / unit, value % unit);
+    let whole = value / unit;
+    let remainder = value % unit;
     if remainder == 0 {
         return whole.to_string();
     }

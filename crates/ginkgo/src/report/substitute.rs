@@ -31,8 +31,8 @@ impl SyntheticOutcome {
     /// If `dry_run` is not a spec report.
     pub fn report(&self, dry_run: &[u8]) -> Result<Vec<u8>, ReportError> {
         amend(dry_run, |fields| {
-            let (location, node_type) =
-                (get(fields, "LeafNodeLocation")?, get(fields, "LeafNodeType")?);
+            let location = get(fields, "LeafNodeLocation")?;
+            let node_type = get(fields, "LeafNodeType")?;
             let ran = !self.start_time.is_zero() && !self.end_time.is_zero();
             let run_time = if ran { self.end_time.since(&self.start_time) } else { 0 };
             let mut outcome = json!({

@@ -43,8 +43,8 @@ impl GoTime {
 
     /// The time this many nanoseconds after the beginning of 1970, in UTC.
     pub fn from_unix_nanos(nanos: i64) -> Self {
-        let (seconds, subsec_nanos) =
-            (nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000));
+        let seconds = nanos.div_euclid(1_000_000_000);
+        let subsec_nanos = nanos.rem_euclid(1_000_000_000);
         Self::from_unix(seconds, u32::try_from(subsec_nanos).unwrap_or_default())
             .unwrap_or_else(Self::zero)
     }

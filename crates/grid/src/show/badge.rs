@@ -56,7 +56,8 @@ fn draw(grid: &Grid<'_>, status: Status, message: &str) -> String {
     };
     let name: String = multibeam_text::sanitize_line(&name).chars().take(60).collect();
     let width = |text: &str| text.chars().count() * CHAR_WIDTH / 10;
-    let (left, right) = (width(&name) + 2 * MARGIN, width(message) + 2 * MARGIN);
+    let left = width(&name) + 2 * MARGIN;
+    let right = width(message) + 2 * MARGIN;
     let title = format!("{name}: {message}");
     let text = |text: &str, offset: usize| {
         html! {

@@ -17,7 +17,8 @@ const MAX_ANNOTATIONS: usize = 10;
 impl GateReport {
     /// Errors for whatever fails the gate, warnings for whatever may fail it later, and the verdict.
     pub fn github_annotations(&self) -> String {
-        let (digest, mut out) = (&self.digest, String::new());
+        let digest = &self.digest;
+        let mut out = String::new();
         let failing = digest.tests(TestClassification::Failing).chain(self.old_failures());
         for (tests, level) in [
             (Vec::from_iter(failing), "error"),
@@ -42,10 +43,8 @@ impl GateReport {
             }
         }
         for group in self.coverage_losses().take(MAX_ANNOTATIONS) {
-            let (title, text) = (
-                escape_property(&escape_unprintable(&stopped_specs_headline(group))),
-                escape_message(&escape_unprintable(&describe_stop_cause(group))),
-            );
+            let title = escape_property(&escape_unprintable(&stopped_specs_headline(group)));
+            let text = escape_message(&escape_unprintable(&describe_stop_cause(group)));
             let _ = writeln!(out, "::error title={title}::{text}");
         }
         let known = self.known_lines();

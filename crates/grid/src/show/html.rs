@@ -88,8 +88,8 @@ fn failure_url(
     let mut failing =
         grid.series.iter().enumerate().filter(|(_, series)| group.targets.contains(&series.name));
     failing.find_map(|(index, series)| {
-        let (run, (number, row)) =
-            (series.newest_finished_index()?, series.row((&spec.spec, spec.occurrence))?);
+        let run = series.newest_finished_index()?;
+        let (number, row) = series.row((&spec.spec, spec.occurrence))?;
         let url = || {
             test_url(row, run, &series.runs[run], link).unwrap_or(format!("#test-{index}-{number}"))
         };

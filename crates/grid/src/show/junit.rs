@@ -19,7 +19,8 @@ use crate::series::Series;
 impl GateReport {
     /// A suite for each target, with a case for each of its tests. The report passes only if the gate does.
     pub fn render_junit(&self, grid: &Grid<'_>) -> String {
-        let (digest, old_failures) = (&self.digest, self.old_failures());
+        let digest = &self.digest;
+        let old_failures = self.old_failures();
         let suites = grid.series.iter().zip(&digest.targets).map(|(series, target_digest)| {
             let affects_verdict =
                 digest.verdict_targets().any(|target| target.name == target_digest.name);
@@ -98,7 +99,8 @@ fn cases(
             }
             (Some((description, text)), _) => (String::new(), format!("{description}\n{text}")),
         };
-        let (classname, seconds) = (series.name.clone(), seconds.or(Some(0.0)));
+        let classname = series.name.clone();
+        let seconds = seconds.or(Some(0.0));
         Case { classname, name: name.to_owned(), seconds, outcome, message, text }
     };
     let run_case = target_digest.unclear.as_ref().map(|reason| {

@@ -150,10 +150,10 @@ fn overview(summary: &Summary<'_>, groups: &[FailureGroup<'_>]) -> Markup {
         .filter(|(key, _)| matches!(key, GroupKey::Cause(_)))
         .map(|(_, size)| *size)
         .collect();
-    let (explained, unexplained) =
-        (known.iter().sum::<usize>(), count_of(Some(FailureKind::Failed)));
-    let (failures, causes) =
-        (count(explained + unexplained, "failure"), count(known.len(), "known cause"));
+    let explained = known.iter().sum::<usize>();
+    let unexplained = count_of(Some(FailureKind::Failed));
+    let failures = count(explained + unexplained, "failure");
+    let causes = count(known.len(), "known cause");
     let sentence = match (explained, unexplained) {
         (0, 0) => String::new(),
         (0, _) => format!("{failures} with no known cause. "),

@@ -123,7 +123,8 @@ fn split_at_idle_gaps<'a, 's>(entries: &'s [TargetSession<'a>]) -> Vec<Vec<&'s T
 
 /// The cluster's name. The target's name is prepended, unless it is already part of the cluster's name.
 fn cluster_label(entry: &TargetSession<'_>) -> String {
-    let (target, cluster) = (entry.target.name.as_str(), &entry.session.cluster);
+    let target = entry.target.name.as_str();
+    let cluster = &entry.session.cluster;
     if cluster.contains(target) { cluster.clone() } else { format!("{target}, {cluster}") }
 }
 

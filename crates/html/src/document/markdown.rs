@@ -41,8 +41,8 @@ impl Document {
             let text = match block {
                 Block::Verdict(_, phrase) => format!("## {}", capitalize_first(&inline(phrase))),
                 Block::Section(_, heading, blocks) => {
-                    let (start, heading) =
-                        (out.len(), format!("### {}\n\n", capitalize_first(heading)));
+                    let start = out.len();
+                    let heading = format!("### {}\n\n", capitalize_first(heading));
                     *out += &heading;
                     self.write(blocks, out);
                     if out.len() == start + heading.len() {

@@ -18,9 +18,11 @@ const MAX_COLUMNS: usize = 400;
 impl Document {
     /// The lines for a terminal.
     pub fn terminal(&self) -> Vec<Line> {
-        let (mut lines, mut follows_section) = (Vec::new(), false);
+        let mut lines = Vec::new();
+        let mut follows_section = false;
         for block in &self.blocks {
-            let (own, is_section) = (self.lines(block, ""), matches!(block, Block::Section(..)));
+            let own = self.lines(block, "");
+            let is_section = matches!(block, Block::Section(..));
             if !own.is_empty() {
                 lines.extend(
                     (std::mem::replace(&mut follows_section, is_section) && !is_section)

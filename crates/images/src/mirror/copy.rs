@@ -62,12 +62,15 @@ pub(super) async fn copy_image(
     // A blob is transferred up to twice: downloaded from one registry, and uploaded to another.
     let transfers_per_blob =
         (u64::from(source.remote_reference().is_some()) + u64::from(target.is_remote())).max(1);
-    let (transferred, sent) = (AtomicU64::new(0), AtomicU64::new(0));
+    let transferred = AtomicU64::new(0);
+    let sent = AtomicU64::new(0);
     let add_progress = |bytes: u64| {
         let transferred = transferred.fetch_add(bytes, Ordering::Relaxed).wrapping_add(bytes);
         on_bytes(transferred / transfers_per_blob, total);
     };
-    let (add_progress, sent, writer) = (&add_progress, &sent, &*target);
+    let add_progress = &add_progress;
+    let sent = &sent;
+    let writer = &*target;
     let copy_blob = |blob: &'_ Descriptor| {
         let blob = blob.clone();
         async move {

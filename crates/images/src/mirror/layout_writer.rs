@@ -34,7 +34,8 @@ impl LayoutWriter {
     pub(super) fn new(path: &Path) -> Result<Self, ImageError> {
         let blobs = path.join("blobs/sha256");
         fs::create_dir_all(&blobs).map_err(ImageError::writing(&blobs))?;
-        let (scratch, next) = (LockedTempDir::new(path)?, AtomicU64::new(0));
+        let scratch = LockedTempDir::new(path)?;
+        let next = AtomicU64::new(0);
         let writer = Self { path: path.to_owned(), scratch, next_temp_id: next, lock: None };
         writer.write("oci-layout", &mut &br#"{"imageLayoutVersion":"1.0.0"}"#[..])?;
         Ok(writer)

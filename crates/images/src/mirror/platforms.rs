@@ -74,10 +74,8 @@ pub(super) async fn keep_other_platforms(
     let Some(present) = present.filter(|present| present.digest != copied.digest) else {
         return Ok(copied);
     };
-    let (mut entries, earlier) = (
-        index_entries(image, &copied, target, scratch).await?,
-        index_entries(image, &present, target, scratch).await?,
-    );
+    let mut entries = index_entries(image, &copied, target, scratch).await?;
+    let earlier = index_entries(image, &present, target, scratch).await?;
     let platforms = Vec::from_iter(entries.iter().filter_map(platform_of));
     let is_kept =
         |entry: &&Value| platform_of(entry).is_some_and(|platform| !platforms.contains(&platform));

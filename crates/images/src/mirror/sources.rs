@@ -36,7 +36,8 @@ impl<'a> ImageSources<'a> {
         suite: Option<(&'a SuiteSource, &str)>,
         scratch: &Path,
     ) -> Result<Self, ImageError> {
-        let (mut paths, mut mirror) = (Vec::from_iter(from.map(|path| (path, None))), None);
+        let mut paths = Vec::from_iter(from.map(|path| (path, None)));
+        let mut mirror = None;
         match suite.filter(|(source, _)| binaries_dir(source).is_none()) {
             Some((SuiteSource::Registry(name), _)) if name != names::OFFICIAL_REGISTRY => {
                 mirror = Some(name.as_str());
@@ -59,7 +60,8 @@ impl<'a> ImageSources<'a> {
             }
             layouts.push((layout, digests));
         }
-        let (uses_origin, registries) = (from.is_none(), BTreeMap::new());
+        let uses_origin = from.is_none();
+        let registries = BTreeMap::new();
         Ok(Self { layouts, mirror, uses_origin, access, registries })
     }
 

@@ -31,7 +31,8 @@ impl Registry {
     ) -> Result<(), ImageError> {
         let file = File::create_new(path).await.map_err(ImageError::writing(path))?;
         let mut download = Download { file, hash: Sha256::new(), bytes_written: 0 };
-        let (mut retry_state, mut max_bytes_written) = (RetryState::default(), 0);
+        let mut retry_state = RetryState::default();
+        let mut max_bytes_written = 0;
         while download.bytes_written < blob.size {
             let is_resumed = download.bytes_written > 0;
             let failure = match self.download_remainder(image, blob, &mut download, on_bytes).await
@@ -88,14 +89,16 @@ impl Registry {
             0 => request,
             from => request.header(RANGE, format!("bytes={from}-")),
         };
-        let (path, scope) = (blob_path(image, &blob.digest), TokenScope::Pull(image.repository()));
+        let path = blob_path(image, &blob.digest);
+        let scope = TokenScope::Pull(image.repository());
         let result =
             timeout(RESPONSE_TIMEOUT, self.session.send(Method::GET, &path, scope, &customize))
                 .await;
         let mut response = result.map_err(|_| {
             RegistryFailure::timed_out(FailureKind::Disconnected, RESPONSE_TIMEOUT)
         })??;
-        let (url, base) = (response.url().clone(), self.session.base_url().await?);
+        let url = response.url().clone();
+        let base = self.session.base_url().await?;
         let request_error =
             |failure| DownloadError::Request(with_redirect_host(failure, &url, base));
         let is_wrong_range = |range: &str| !range.starts_with(&format!("bytes {from}-"));

@@ -37,7 +37,8 @@ pub(super) struct Logins {
 
 impl Logins {
     pub(super) async fn find(files: &[PathBuf], host: &str) -> Self {
-        let (files, host) = (files.to_owned(), host.to_owned());
+        let files = files.to_owned();
+        let host = host.to_owned();
         let lookup = tokio::task::spawn_blocking(move || Self::read(&files, &host));
         let problem = " (the credential helper does not answer)";
         match tokio::time::timeout(HELPER_TIMEOUT, lookup).await {

@@ -42,7 +42,8 @@ impl Registry {
 
     /// Mounts a blob from another repository of the registry. Not every registry and login allows this.
     pub(crate) async fn mount(&self, image: &Reference, from: &Reference, blob: &Digest) -> bool {
-        let (to, from) = (image.repository(), from.repository());
+        let to = image.repository();
+        let from = from.repository();
         let path = format!("{to}/blobs/uploads/?mount={blob}&from={from}");
         let mount =
             self.session.send(Method::POST, &path, TokenScope::Mount(to, from), &with_empty_body);
@@ -82,7 +83,8 @@ impl Registry {
         let customize = |request: RequestBuilder| {
             request.header(CONTENT_TYPE, &kind).body(manifest.bytes.clone())
         };
-        let (path, scope) = (manifest_path(image), TokenScope::Push(image.repository()));
+        let path = manifest_path(image);
+        let scope = TokenScope::Push(image.repository());
         let result =
             self.with_retries(|| self.session.send(Method::PUT, &path, scope, &customize)).await;
         result.map(drop).map_err(|mut failure| {
@@ -104,7 +106,8 @@ impl Registry {
         blob: &FileSlice,
         sent: &Arc<AtomicU64>,
     ) -> Result<(), RegistryFailure> {
-        let (path, scope) = (format!("{repository}/blobs/uploads/"), TokenScope::Push(repository));
+        let path = format!("{repository}/blobs/uploads/");
+        let scope = TokenScope::Push(repository);
         let response = self.session.send(Method::POST, &path, scope, &with_empty_body).await?;
         let mut upload_url = location_url(&response).ok_or_else(|| {
             RegistryFailure::new(FailureKind::Other, "it returned no upload location")
@@ -167,7 +170,8 @@ async fn with_stall_timeout<T>(
 ) -> Result<T, RegistryFailure> {
     let mut upload = pin!(upload);
     let mut ticks = interval(PROGRESS_INTERVAL);
-    let (mut last, mut last_progress_at) = (0, Instant::now());
+    let mut last = 0;
+    let mut last_progress_at = Instant::now();
     loop {
         tokio::select! {
             result = &mut upload => return Ok(result),

@@ -246,7 +246,8 @@ impl Session {
         base: &Url,
         scope: Option<TokenScope<'_>>,
     ) -> RegistryFailure {
-        let (code, url) = (response.status().as_u16(), response.url().clone());
+        let code = response.status().as_u16();
+        let url = response.url().clone();
         let wait = header_text(&response, RETRY_AFTER)
             .and_then(|header| multibeam_text::parse_retry_after(header, jiff::Timestamp::now()));
         let is_same_origin = url.origin() == base.origin();

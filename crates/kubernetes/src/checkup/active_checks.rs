@@ -117,7 +117,8 @@ impl CheckResults {
             );
         }
         for (id, by_node) in &self.verdicts {
-            let (mut failures, mut inconclusive) = (Vec::new(), None);
+            let mut failures = Vec::new();
+            let mut inconclusive = None;
             for (node, verdict) in by_node {
                 match verdict {
                     StepVerdict::Passed => {}
@@ -225,7 +226,8 @@ impl<'a> CheckRunner<'a> {
             self.pod_startup_time.get_or_init(|| Duration::ZERO);
         }
         let check_node = async |index: usize| {
-            let (mut variables, name) = (variables.clone(), &nodes[index].name);
+            let mut variables = variables.clone();
+            let name = &nodes[index].name;
             variables.set("NODE", name);
             variables.set("INDEX", &index.to_string());
             variables.set("NEXT", &((index + 1) % nodes.len()).to_string());
@@ -315,7 +317,8 @@ impl<'a> CheckRunner<'a> {
                 );
                 time.mul_f32(if step.waits_on_work_queue { 1.5 } else { 1.0 })
             };
-            let (mut failing_for, mut last_response_at) = (Duration::ZERO, Instant::now());
+            let mut failing_for = Duration::ZERO;
+            let mut last_response_at = Instant::now();
             loop {
                 let limit = if step.must_answer { MAX_TIME_PER_RESPONSE } else { Duration::MAX };
                 let response =
@@ -363,8 +366,8 @@ impl<'a> CheckRunner<'a> {
     /// Reserves capacity if the step binds a pod to a node. Returns false if the node is full.
     fn reserve_capacity(&self, step: &Step, variables: &Variables) -> bool {
         let Some((node, pod)) = step.bound_pod(variables) else { return true };
-        let (max_pods, mut pods_by_node) =
-            (self.capacity.for_node(&node), lock(&self.pods_by_node));
+        let max_pods = self.capacity.for_node(&node);
+        let mut pods_by_node = lock(&self.pods_by_node);
         let pods = pods_by_node.entry(node).or_default();
         pods.contains(&pod) || pods.len() < max_pods as usize && pods.insert(pod)
     }

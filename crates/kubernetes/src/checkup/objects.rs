@@ -34,7 +34,8 @@ pub async fn read_namespace_objects(
     namespace: &str,
 ) -> (Vec<Value>, Vec<&'static str>) {
     let list = |[group, plural, kind]: [&'static str; 3]| async move {
-        let (path, mut objects) = (format!("/{group}/namespaces/{namespace}/{plural}"), Vec::new());
+        let path = format!("/{group}/namespaces/{namespace}/{plural}");
+        let mut objects = Vec::new();
         let listed =
             read::list_untyped(cluster, &path, MAX_OBJECTS, |object| objects.push(object)).await;
         for object in objects.iter_mut().filter_map(Value::as_object_mut) {

@@ -210,8 +210,8 @@ impl Cluster {
         &self,
         retry_budget: RetryBudget,
     ) -> Result<VersionInfo, ClusterError> {
-        let (client, request) =
-            (self.connection.client(retry_budget), Request::get("/version").body(Vec::new()));
+        let client = self.connection.client(retry_budget);
+        let request = Request::get("/version").body(Vec::new());
         let read = async { client.request(request.map_err(kube::Error::HttpError)?).await };
         self.connection.with_error_context("read /version", read).await
     }

@@ -50,7 +50,8 @@ impl Connection {
 
     /// A client that retries failed requests within `retry_budget`.
     pub(crate) fn client(&self, retry_budget: RetryBudget) -> Client {
-        let (sessions, request_timeout) = (Arc::clone(&self.sessions), self.timeouts.request);
+        let sessions = Arc::clone(&self.sessions);
+        let request_timeout = self.timeouts.request;
         let service = service_fn(move |request: Request<Body>| {
             let sessions = Arc::clone(&sessions);
             async move {

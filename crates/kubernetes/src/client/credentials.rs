@@ -51,7 +51,8 @@ impl Credentials {
 
     /// The secrets in these credentials, and in the kubeconfig that they are from.
     pub(crate) fn secrets(&self, selected: &SelectedContext) -> Vec<String> {
-        let (user, cluster) = (selected.user(), selected.cluster());
+        let user = selected.user();
+        let cluster = selected.cluster();
         let header = self.authorization.iter().filter_map(|header| header.to_str().ok());
         let header_secret = header.filter_map(|header| Some(header.split_once(' ')?.1));
         let key = self.identity.iter().filter_map(|identity| str::from_utf8(&identity.key).ok());

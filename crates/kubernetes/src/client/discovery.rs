@@ -108,8 +108,8 @@ fn aggregated_group(cluster: &Cluster, document: &Value) -> ServedGroup {
         let version = json_str(&entry["version"]);
         group.versions.push(version.to_owned());
         if entry["freshness"] == "Stale" {
-            let (operation, message) =
-                (operation(&group.path(version)), "its server does not answer");
+            let operation = operation(&group.path(version));
+            let message = "its server does not answer";
             group.errors.push(cluster.connection.info.explain_status(&operation, 503, message));
             continue;
         }

@@ -52,7 +52,8 @@ impl ConnectionInfo {
             }
             kube::Error::SerdeError(error) => {
                 // serde's messages quote fields and values, which may be anything.
-                let (line, column) = (error.line(), error.column());
+                let line = error.line();
+                let column = error.column();
                 self.not_kubernetes_error(&format!(
                     "unexpected content at line {line}, column {column}"
                 ))
@@ -97,14 +98,16 @@ impl ConnectionInfo {
             401 => self.authentication_error(),
             403 => ClusterError::Forbidden { cluster, operation: operation.to_owned(), message },
             _ => {
-                let (operation, tries) = (operation.to_owned(), RequestAttempts::default());
+                let operation = operation.to_owned();
+                let tries = RequestAttempts::default();
                 ClusterError::Api { cluster, operation, status, message, tries }
             }
         }
     }
 
     pub(crate) fn not_kubernetes_error(&self, detail: &str) -> ClusterError {
-        let (cluster, server) = (self.cluster.clone(), self.server.clone());
+        let cluster = self.cluster.clone();
+        let server = self.server.clone();
         ClusterError::NotKubernetes { cluster, server, detail: detail.to_owned() }
     }
 

@@ -73,7 +73,9 @@ impl Listing<'_> {
         mut self,
         mut visit: impl FnMut(&str) -> serde_json::Result<()>,
     ) -> kube::Result<Option<String>> {
-        let (mut seen, mut tokens, mut has_expired) = (HashSet::new(), HashSet::new(), false);
+        let mut seen = HashSet::new();
+        let mut tokens = HashSet::new();
+        let mut has_expired = false;
         loop {
             self.params.limit = (!has_expired).then(|| self.limit.clamp(1, PAGE_SIZE) as u32);
             let request = Request::new(self.path);
@@ -139,7 +141,8 @@ impl Listing<'_> {
 
 impl<'a> Listing<'a> {
     fn of<K: Resource + Clone>(resource: &'a str, api: &'a Api<K>, params: ListParams) -> Self {
-        let (client, path) = (api.clone().into_client(), api.resource_url());
+        let client = api.clone().into_client();
+        let path = api.resource_url();
         Self { client, resource, path, params, only_metadata: false, limit: usize::MAX }
     }
 }
@@ -201,7 +204,8 @@ pub(crate) async fn list_untyped(
     limit: usize,
     mut visit: impl FnMut(Value),
 ) -> Result<Option<String>, ClusterError> {
-    let (client, params) = (cluster.connection.client(RetryBudget::Short), ListParams::default());
+    let client = cluster.connection.client(RetryBudget::Short);
+    let params = ListParams::default();
     let listing = Listing { client, resource: path, path, params, only_metadata: false, limit };
     listing.run(cluster, |json| serde_json::from_str(json).map(&mut visit)).await
 }

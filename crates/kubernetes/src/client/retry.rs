@@ -140,7 +140,8 @@ impl Policy<Request<Bytes>, Response<Bytes>, SendError> for RetryPolicy {
             Err(SendError(error)) => short_cause(error.as_ref()),
         };
         let wait = next_attempt_at.saturating_duration_since(Instant::now()).as_secs_f32();
-        let (method, path) = (request.method(), request.uri().path());
+        let method = request.method();
+        let path = request.uri().path();
         warn!("the API server did not serve {method} {path}, retrying in {wait:.1} s: {reason}");
         Some(sleep_until(next_attempt_at))
     }

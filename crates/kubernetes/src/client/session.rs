@@ -219,7 +219,8 @@ impl SessionManager {
             self.count_replacement(&next);
             return Ok(Some(next));
         }
-        let (path, mut request) = (PATHS_OF_ALL_USERS[0], Request::new(Bytes::new()));
+        let path = PATHS_OF_ALL_USERS[0];
+        let mut request = Request::new(Bytes::new());
         *request.uri_mut() = Uri::from_static(path);
         request.extensions_mut().insert(RequestTimeout(self.timeouts.connect));
         Ok(self.is_denied(path, &self.send_and_read_body(&next, request).await).then_some(next))

@@ -95,7 +95,8 @@ fn mutators_in(object: &Value) -> Vec<(String, String)> {
         json_items(&object["webhooks"]).iter().filter(|hook| applies_to_test_pods(hook, "rules"));
     let hooks =
         hooks.map(|hook| (format!("the webhook {}", json_str(&hook["name"])), String::new()));
-    let (name, spec) = (json_str(&object["metadata"]["name"]), &object["spec"]);
+    let name = json_str(&object["metadata"]["name"]);
+    let spec = &object["spec"];
     let policy_applies = applies_to_test_pods(&spec["matchConstraints"], "resourceRules");
     hooks
         .chain(

@@ -156,7 +156,8 @@ async fn pull_all(
                 PullState::Pulling | PullState::Failing(_) => return true,
                 PullState::Present => {}
                 PullState::Failed(why) => {
-                    let (image, node) = (attempt.image.to_owned(), attempt.node.to_owned());
+                    let image = attempt.image.to_owned();
+                    let node = attempt.node.to_owned();
                     report.failed.push(PullFailure { image, node, why });
                 }
             }

@@ -50,7 +50,8 @@ pub(super) async fn read(
 ) -> Result<Vec<LeaseLocation>, ClusterError> {
     let mut namespaces = vec![settings.namespace.as_str(), FALLBACK_NAMESPACE];
     namespaces.dedup();
-    let (mut locations, mut refusal) = (Vec::new(), None);
+    let mut locations = Vec::new();
+    let mut refusal = None;
     for namespace in namespaces {
         match read_one(cluster, namespace, &settings.name, retry_budget).await {
             Ok(location) => locations.push(location),
@@ -74,7 +75,8 @@ async fn read_one(
         404 => None,
         _ => Some(connection.parse_response("read the run lock", &response)?),
     };
-    let (now, view) = (server_now(&response.headers), existing.as_ref().map(lease::to_view));
+    let now = server_now(&response.headers);
+    let view = existing.as_ref().map(lease::to_view);
     Ok(LeaseLocation { namespace: namespace.to_owned(), now, lease: existing, view })
 }
 

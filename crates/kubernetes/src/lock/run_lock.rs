@@ -311,7 +311,8 @@ impl RunLock {
         taken: &LeaseLocation,
         retry_budget: RetryBudget,
     ) -> Result<AcquireOutcome, LockError> {
-        let (cluster, namespace) = (self.cluster.name(), &taken.namespace);
+        let cluster = self.cluster.name();
+        let namespace = &taken.namespace;
         if let Some(expired) = taken.view.as_ref().filter(|view| !view.holder.is_empty()) {
             info!(cluster, holder = expired.holder, "taking over an expired run lock");
         }

@@ -127,10 +127,8 @@ fn node_facts(nodes: &[Value]) -> Vec<Fact> {
 
 /// The images and proxy mode of a system DaemonSet. Other DaemonSets, such as leftovers of specs, are ignored.
 fn daemon_set_facts(set: &Value) -> Vec<Fact> {
-    let (pod, namespace) = (
-        &set["spec"]["template"]["spec"],
-        set["metadata"]["namespace"].as_str().unwrap_or_default(),
-    );
+    let pod = &set["spec"]["template"]["spec"];
+    let namespace = set["metadata"]["namespace"].as_str().unwrap_or_default();
     let is_critical =
         pod["priorityClassName"].as_str().is_some_and(|class| class.starts_with("system-"));
     let is_system = is_critical || namespace.starts_with("kube-") || namespace.ends_with("-system");

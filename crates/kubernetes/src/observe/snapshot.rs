@@ -61,12 +61,14 @@ pub async fn take(
 ) -> io::Result<Vec<Gap>> {
     let redactor =
         settings.redactor.with_secrets(&[cluster.secrets(), INHERITED_SECRETS.all()].concat());
-    let (writer, taken) = (SnapshotWriter::new(directory, redactor), Timestamp::now());
+    let writer = SnapshotWriter::new(directory, redactor);
+    let taken = Timestamp::now();
     let pods = settings.journal_image.as_deref().map(|image| JournalPods::new(cluster, image));
     let work = async {
         let Some(summary) = resources::save(cluster, &writer).await? else { return Ok(()) };
         logs::save_pod_logs(cluster, &writer, &summary.containers).await?;
-        let (nodes, since) = (&summary.nodes, settings.since);
+        let nodes = &summary.nodes;
+        let since = settings.since;
         let without_journal =
             logs::save_nodes(cluster, &writer, nodes, since, pods.as_ref()).await?;
         if !without_journal.is_empty() {

@@ -56,7 +56,8 @@ impl PluginDeployment {
     /// If the nodes cannot be listed.
     pub async fn nodes(&self) -> Result<Vec<String>, ClusterError> {
         let spec: PodSpec = json::from_value(&self.manifests.pod_spec()).unwrap_or_default();
-        let (nodes, params) = (Api::<Node>::all(self.pods.client()), ListParams::default());
+        let nodes = Api::<Node>::all(self.pods.client());
+        let params = ListParams::default();
         let keep = |node: Node| can_run_on_node(&spec, &node).then(|| node.name_any());
         let names = read::list_mapped(&self.cluster, "the nodes", &nodes, params, keep).await?;
         Ok(names.into_iter().flatten().collect())
@@ -104,7 +105,8 @@ impl PluginDeployment {
     }
 
     fn apis(&self) -> (Api<ConfigMap>, Api<Secret>) {
-        let (client, namespace) = (self.pods.client(), &self.manifests.run_namespace.namespace);
+        let client = self.pods.client();
+        let namespace = &self.manifests.run_namespace.namespace;
         (Api::namespaced(client.clone(), namespace), Api::namespaced(client, namespace))
     }
 }

@@ -7,7 +7,8 @@ use kube::ResourceExt as _;
 
 /// Whether the node matches the pod's selectors and affinity, and the pod tolerates the node's taints.
 pub(super) fn can_run_on_node(pod: &PodSpec, node: &Node) -> bool {
-    let (labels, name) = (node.labels(), node.name_any());
+    let labels = node.labels();
+    let name = node.name_any();
     let is_met = |term: &NodeSelectorTerm| {
         let by_label = term
             .match_expressions

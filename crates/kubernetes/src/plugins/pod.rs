@@ -121,7 +121,9 @@ impl<'a> PluginPod<'a> {
         self.check_node(self.node).await?;
         pods.create_or_get(api, manifests.pod(self.node), "pod").await?;
         let started_at = Instant::now();
-        let (mut stuck_since, mut done_since, mut failed_since) = (None, None, None);
+        let mut stuck_since = None;
+        let mut done_since = None;
+        let mut failed_since = None;
         let track_duration = |since: &mut Option<Instant>, holds: bool| {
             *since = holds.then(|| since.unwrap_or_else(Instant::now));
             since.map(|since| since.elapsed())
@@ -188,8 +190,8 @@ impl<'a> PluginPod<'a> {
         }
         for start in (0..size).step_by((PART_MIB << 20) as usize) {
             let offset_and_length_mib = [start >> 20, PART_MIB].map(|number| number.to_string());
-            let (length, deadline) =
-                ((size - start).min(PART_MIB << 20), Instant::now() + UNREACHABLE_TIMEOUT);
+            let length = (size - start).min(PART_MIB << 20);
+            let deadline = Instant::now() + UNREACHABLE_TIMEOUT;
             // Some container runtimes drop the end of an output, and still report a success.
             loop {
                 let part = self
@@ -236,7 +238,8 @@ impl<'a> PluginPod<'a> {
     /// # Errors
     /// If the pod cannot be deleted or read.
     pub async fn remove(&self, grace: Duration) -> Result<(), ClusterError> {
-        let (pods, deadline) = (&self.deployment.pods, Instant::now() + grace + DELETION_TIMEOUT);
+        let pods = &self.deployment.pods;
+        let deadline = Instant::now() + grace + DELETION_TIMEOUT;
         let api = pods.api();
         for seconds in [grace.as_secs(), 0] {
             let params =
@@ -307,9 +310,10 @@ impl<'a> PluginPod<'a> {
         args: &[&str],
         limit: Duration,
     ) -> Result<Vec<u8>, PluginPodError> {
-        let (pods, mut failing_since) = (&self.deployment.pods, None);
-        let (api, argv) =
-            (pods.api(), [&["sh", "-c", args[0], sidecar::CONTAINER_NAME], &args[1..]].concat());
+        let pods = &self.deployment.pods;
+        let mut failing_since = None;
+        let api = pods.api();
+        let argv = [&["sh", "-c", args[0], sidecar::CONTAINER_NAME], &args[1..]].concat();
         loop {
             let output = exec::capture_output(
                 &api,

@@ -63,7 +63,8 @@ impl CurrentPod {
     async fn annotate(&self, value: Value) -> Result<(), ClusterError> {
         let patch =
             Patch::Merge(json!({"metadata": {"annotations": {ABANDONED_ANNOTATION: value}}}));
-        let (pods, params) = (self.pods(), PatchParams::default());
+        let pods = self.pods();
+        let params = PatchParams::default();
         let patched = pods.patch(&self.name, &params, &patch);
         self.cluster.connection.with_error_context("annotate this pod", patched).await.map(drop)
     }

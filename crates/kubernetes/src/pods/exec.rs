@@ -41,7 +41,9 @@ pub(super) async fn run_with_input(
         .stderr(true)
         .max_stdin_buf_size(BUFFER_BYTES);
     let mut process = pods.exec(pod, command.iter().copied(), &streams).await?;
-    let (stdin, stderr, status) = (process.stdin(), process.stderr(), process.take_status());
+    let stdin = process.stdin();
+    let stderr = process.stderr();
+    let status = process.take_status();
     let (Some(mut stdin), Some(stderr), Some(status)) = (stdin, stderr, status) else {
         return Ok(ExecOutcome::Unknown);
     };
@@ -52,8 +54,8 @@ pub(super) async fn run_with_input(
         std::future::pending::<()>().await;
     };
     let read_output = read_head(stderr, MAX_STDERR_BYTES);
-    let (write, end) =
-        (std::pin::pin!(write), std::pin::pin!(join_status_and_output(status, read_output)));
+    let write = std::pin::pin!(write);
+    let end = std::pin::pin!(join_status_and_output(status, read_output));
     match select(end, write).await {
         Either::Left((Some((status, error_output)), _)) => {
             Ok(outcome_from_status(&status, &error_output))
@@ -72,7 +74,9 @@ pub(crate) async fn capture_output(
 ) -> kube::Result<(ExecOutcome, Vec<u8>)> {
     let streams = AttachParams::default().container(container).max_stdout_buf_size(BUFFER_BYTES);
     let mut process = pods.exec(pod, command.iter().copied(), &streams).await?;
-    let (stdout, stderr, status) = (process.stdout(), process.stderr(), process.take_status());
+    let stdout = process.stdout();
+    let stderr = process.stderr();
+    let status = process.take_status();
     let (Some(stdout), Some(stderr), Some(status)) = (stdout, stderr, status) else {
         return Ok((ExecOutcome::Unknown, Vec::new()));
     };

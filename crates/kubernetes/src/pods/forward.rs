@@ -65,7 +65,8 @@ impl ReplicaForwarder {
         let Some(pod) = choose(&pods, self.turn.fetch_add(1, Ordering::Relaxed)) else {
             return Ok(None);
         };
-        let (api, name) = (self.api(), pod.name_any());
+        let api = self.api();
+        let name = pod.name_any();
         let operation = format!("connect to the pod {name}");
         let ports = [port];
         let forward =

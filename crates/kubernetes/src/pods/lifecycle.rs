@@ -122,8 +122,8 @@ impl RunPods {
             let accounts: Api<ServiceAccount> =
                 Api::namespaced(self.client(), &run_namespace.namespace);
             let account = accounts.get_opt(WORKER_SERVICE_ACCOUNT);
-            let (cluster, namespace) =
-                (self.cluster.name().to_owned(), run_namespace.namespace.clone());
+            let cluster = self.cluster.name().to_owned();
+            let namespace = run_namespace.namespace.clone();
             return match self
                 .with_error_context("read the service account of the workers", account)
                 .await
@@ -144,7 +144,8 @@ impl RunPods {
         namespace: Value,
         name: &str,
     ) -> Result<(), ClusterError> {
-        let (client, run_namespace) = (self.client(), &self.run_namespace);
+        let client = self.client();
+        let run_namespace = &self.run_namespace;
         let deadline = Instant::now() + START_TIMEOUT;
         let namespace = loop {
             let namespaces = Api::<Namespace>::all(client.clone());
@@ -155,8 +156,8 @@ impl RunPods {
             }
             sleep(POLL_INTERVAL).await;
         };
-        let (mut account, mut binding) =
-            (run_namespace.account(), run_namespace.binding(&namespace.uid().unwrap_or_default()));
+        let mut account = run_namespace.account();
+        let mut binding = run_namespace.binding(&namespace.uid().unwrap_or_default());
         (account["metadata"]["name"], binding["subjects"][0]["name"]) = (name.into(), name.into());
         let accounts = Api::<ServiceAccount>::namespaced(client.clone(), &run_namespace.namespace);
         self.create_or_get(accounts, account, "service account").await?;
@@ -202,7 +203,8 @@ impl RunPods {
             OptionFuture::from(has_taints.then(|| NodeRequests::read(&self.cluster))).await;
         let requested = requested.and_then(Result::ok);
         let has_capacity = |node: &NodeView| {
-            let (cpu, memory) = (&worker.settings.cpu, &worker.settings.memory);
+            let cpu = &worker.settings.cpu;
+            let memory = &worker.settings.memory;
             requested.as_ref().is_some_and(|requested| requested.has_capacity(node, cpu, memory))
         };
         let pod = self.run_namespace.pod(
@@ -217,7 +219,8 @@ impl RunPods {
             // The Secret can be created after the pod, because the pod waits for it.
             let secrets = Api::<Secret>::namespaced(self.client(), &self.run_namespace.namespace);
             let secret = json::from_value(&self.run_namespace.secret_manifest(secret, &name, &uid));
-            let (params, secret) = (PostParams::default(), secret.expect("a test reads it"));
+            let params = PostParams::default();
+            let secret = secret.expect("a test reads it");
             let created =
                 self.with_error_context("create a secret", secrets.create(&params, &secret)).await;
             if let Some(error) = created.err().filter(|error| !error.is_conflict()) {
@@ -246,7 +249,8 @@ impl RunPods {
         pod: &str,
         mut on_wait: impl FnMut(&str),
     ) -> Result<String, PodError> {
-        let (deadline, mut last_reason) = (Instant::now() + START_TIMEOUT, String::new());
+        let deadline = Instant::now() + START_TIMEOUT;
+        let mut last_reason = String::new();
         let mut pull_failing_since: Option<Instant> = None;
         let failed = |reason| PodError::NotStarted {
             cluster: self.cluster.name().to_owned(),

@@ -179,7 +179,8 @@ impl RunNamespace {
     /// Builds a worker's pod, for any node except `avoided`. It meets the `restricted` Pod Security level.
     pub fn pod(&self, worker: &WorkerPod, generation: u32, avoided: &[String]) -> Value {
         let WorkerPod { number, image, arguments, grace, settings, .. } = worker;
-        let (number, generation_text) = (number.to_string(), generation.to_string());
+        let number = number.to_string();
+        let generation_text = generation.to_string();
         let mut labels = self.labels();
         labels.extend([(WORKER_LABEL, &*number), (GENERATION_LABEL, &*generation_text)]);
         let mut secrets: Vec<Value> =

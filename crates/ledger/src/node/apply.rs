@@ -17,7 +17,8 @@ impl<L: ReadLog> Node<L> {
     /// at each empty one, the state is hashed so that diverging replicas are detected.
     pub(super) fn apply_committed_entries(&mut self, entries: Vec<Entry>) -> NodeResult<()> {
         for entry in entries {
-            let (index, term) = (entry.index, entry.term);
+            let index = entry.index;
+            let term = entry.term;
             match entry.get_entry_type() {
                 EntryType::EntryNormal if entry.data.is_empty() => {
                     self.ledger.apply_member_change(index, None);

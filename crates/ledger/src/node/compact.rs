@@ -53,7 +53,8 @@ impl<L: ReadLog> Node<L> {
             .max(old_start.first);
         let previous_term = self.raw_node.store().term_at(first - 1)?;
         let start = LogStart { first, before: previous_term };
-        let (base, ledger) = (self.raw_node.store().snapshot_metadata(), self.ledger.clone());
+        let base = self.raw_node.store().snapshot_metadata();
+        let ledger = self.ledger.clone();
         self.snapshot_index = applied;
         self.compacting = true;
         self.raw_node.mut_store().set_log_start(start);

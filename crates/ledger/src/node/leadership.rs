@@ -20,7 +20,8 @@ impl<L: ReadLog> Node<L> {
     /// Advances raft's clock, and retries or times out unconfirmed reads. Remembers which members were active whenever
     /// raft resets its election timer.
     pub(super) fn tick(&mut self) {
-        let (elapsed, active) = (self.raw_node.raft.election_elapsed, self.active_members());
+        let elapsed = self.raw_node.raft.election_elapsed;
+        let active = self.active_members();
         self.raw_node.tick();
         if self.raw_node.raft.election_elapsed < elapsed {
             self.previously_active_members = Some(active);

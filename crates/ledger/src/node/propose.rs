@@ -76,8 +76,8 @@ impl<L: ReadLog> Node<L> {
         if entries.is_empty() {
             return true;
         }
-        let (term, mut first) =
-            (self.raw_node.raft.term, self.raw_node.raft.raft_log.last_index() + 1);
+        let term = self.raw_node.raft.term;
+        let mut first = self.raw_node.raft.raft_log.last_index() + 1;
         let is_appended = self.append_entries(entries).is_ok();
         for (ticket, count) in proposals {
             if is_appended {

@@ -15,7 +15,8 @@ pub(super) fn unresponsive_workers(
 ) -> Option<(bool, String)> {
     let next_to_time_out = cluster.silent.values().min_by_key(|silence| silence.until)?;
     let responsive = cluster.workers.keys().filter(|worker| !cluster.silent.contains_key(*worker));
-    let (unresponsive, responsive) = (cluster.silent.len(), responsive.count());
+    let unresponsive = cluster.silent.len();
+    let responsive = responsive.count();
     let subject = match responsive {
         0 => String::new(),
         responsive => format!("{unresponsive} of {} workers ", unresponsive + responsive),

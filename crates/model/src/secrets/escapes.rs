@@ -39,7 +39,8 @@ impl UnescapedText {
         if !text.contains(&escape.marker) {
             return None;
         }
-        let (mut decoded, mut offset) = (Self::default(), 0);
+        let mut decoded = Self::default();
+        let mut offset = 0;
         while let Some(next) = text[offset..].iter().position(|byte| *byte == escape.marker) {
             let start = offset + next;
             offset = start + 1;
@@ -57,7 +58,8 @@ impl UnescapedText {
 
     /// Joins line-wrapped Base64, removing any indentation. Returns `None` if the text contains no wrapped Base64.
     pub(super) fn from_wrapped_base64(text: &[u8]) -> Option<Self> {
-        let (mut decoded, mut end) = (Self::default(), 0);
+        let mut decoded = Self::default();
+        let mut end = 0;
         let is_base64 = |byte: &u8| byte.is_ascii_alphanumeric() || b"+/_-".contains(byte);
         for line in text.split_inclusive(|byte| *byte == b'\n') {
             end += line.len();

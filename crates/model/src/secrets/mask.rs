@@ -85,7 +85,8 @@ fn without_pem(text: &str) -> String {
 
 /// Masks the content of `data:` URLs. OpenShift stores node files in them, including keys and credentials.
 fn without_data_urls(text: &str) -> String {
-    let (mut out, mut rest) = (String::with_capacity(text.len()), text);
+    let mut out = String::with_capacity(text.len());
+    let mut rest = text;
     while let Some(at) = rest.find("data:") {
         let begins_word = !rest[..at].ends_with(char::is_alphanumeric);
         let header = data_url_header(&rest[at..]).filter(|_| begins_word);
@@ -180,7 +181,8 @@ pub(super) fn is_secret_by_name(name: &str, value: &str) -> bool {
 
 /// Masks the values of secret settings in a line, as in `password=VALUE`.
 fn mask_settings(line: &str) -> String {
-    let (mut out, mut copied) = (String::with_capacity(line.len()), 0);
+    let mut out = String::with_capacity(line.len());
+    let mut copied = 0;
     for (_, value) in secret_settings(line) {
         out.extend([&line[copied..value.start], REDACTED]);
         copied = value.end;
@@ -190,7 +192,8 @@ fn mask_settings(line: &str) -> String {
 
 /// The names, and the ranges of the secret values, in `NAME=VALUE`, `"NAME": "VALUE"`, and `--NAME VALUE`.
 pub(super) fn secret_settings(line: &str) -> Vec<(&str, Range<usize>)> {
-    let (mut values, mut rest) = (Vec::new(), line);
+    let mut values = Vec::new();
+    let mut rest = line;
     while let Some(at) = rest.find(['=', ':', ' ']) {
         let (head, tail) = rest.split_at(at + 1);
         rest = tail;

@@ -118,7 +118,8 @@ impl Redactor {
 
     /// The text with each secret replaced by [`REDACTED`].
     pub fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        let (mut out, mut copied) = (String::new(), 0);
+        let mut out = String::new();
+        let mut copied = 0;
         for secret in self.find(text.as_bytes(), RedactionContext::Text) {
             out.extend([&text[copied..secret.start], REDACTED]);
             copied = secret.end;

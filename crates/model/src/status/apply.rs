@@ -177,7 +177,9 @@ impl RunStatus {
             EventKind::WorkerRefused { worker, cluster, target, reason } => {
                 self.clear_refusal(worker, *target);
                 if let Some(target) = self.target_mut(*target) {
-                    let (worker, cluster, reason) = (worker.clone(), *cluster, reason.clone());
+                    let worker = worker.clone();
+                    let cluster = *cluster;
+                    let reason = reason.clone();
                     target.refused.push(RefusedWorker { worker, cluster, reason });
                 }
             }

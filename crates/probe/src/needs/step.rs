@@ -153,8 +153,8 @@ impl Step {
 
     /// If the step creates a pod with `nodeName` set, returns that node and the pod's name.
     pub fn bound_pod(&self, variables: &Variables) -> Option<(String, String)> {
-        let (node, name) =
-            (self.body["spec"]["nodeName"].as_str()?, self.body["metadata"]["name"].as_str()?);
+        let node = self.body["spec"]["nodeName"].as_str()?;
+        let name = self.body["metadata"]["name"].as_str()?;
         (self.method_and_path == "POST v1/~/pods")
             .then(|| (variables.substitute(node), variables.substitute(name)))
     }
@@ -245,8 +245,8 @@ fn first_difference(
             candidates.all(|other| compare(other).is_some()).then_some(first)
         }),
         _ => {
-            let (expected, actual) =
-                (variables.substitute(&expected.to_string()), actual.to_string());
+            let expected = variables.substitute(&expected.to_string());
+            let actual = actual.to_string();
             (actual != expected).then(|| format!("{field} is {actual}, expected {expected}"))
         }
     }

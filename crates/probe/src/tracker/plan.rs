@@ -54,7 +54,8 @@ pub(super) fn runnable_checks(
         .map(|step| (from + count * NEIGHBOR_DISTANCE + step - NEIGHBOR_DISTANCE) % count);
     for to in neighbors.collect::<BTreeSet<_>>() {
         let Some(pods) = running.get(&to) else { continue };
-        let (name, server_pod_name) = (&topology.nodes[to].name, || ProbePodRole::Server.pod(to));
+        let name = &topology.nodes[to].name;
+        let server_pod_name = || ProbePodRole::Server.pod(to);
         for local in &local.server {
             let same_family = |checks: &[IpAddr]| {
                 checks.iter().copied().find(|other| other.is_ipv4() == local.is_ipv4())
@@ -101,7 +102,8 @@ pub(super) fn runnable_checks(
             }
         }
     }
-    let (api, name) = (topology.api.ip(), format!("kubernetes.default.svc.{}", topology.domain));
+    let api = topology.api.ip();
+    let name = format!("kubernetes.default.svc.{}", topology.domain);
     add(Check::ApiService, "", api, Command::call_api_server(topology.api));
     add(Check::Resolver, "", api, Command::print_resolver_config());
     add(Check::Dns, "", api, Command::look_up("+search kubernetes.default", api));

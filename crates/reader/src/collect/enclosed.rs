@@ -44,7 +44,8 @@ impl ResultCollector<'_, '_> {
                 let (member_dir, name) = member.rsplit_once('/').unwrap_or(("", member));
                 let directory = top.join(member_dir);
                 let directory = directory.to_string_lossy();
-                let (directory, path) = (directory.trim_end_matches('/'), path.join(member));
+                let directory = directory.trim_end_matches('/');
+                let path = path.join(member);
                 if member
                     .split('/')
                     .any(|part| is_ignored_entry(part) || SAMPLE_DIRS.contains(&part))

@@ -49,7 +49,8 @@ pub(crate) fn read(
     content: &mut FileResults,
     observer: &mut dyn FnMut(&SpecSummary, &RawValue),
 ) -> Result<(), FileError> {
-    let (mut reader, mut result) = (Reader::new(content, sessions), Ok(()));
+    let mut reader = Reader::new(content, sessions);
+    let mut result = Ok(());
     let suites = read_raw_reports(&mut report, &mut |raw| {
         if result.is_ok() {
             let json = raw.get().as_bytes();
@@ -121,8 +122,8 @@ impl<'a> Reader<'a> {
         }
         test.defined_at = defined_at;
         if summary.is_spec() {
-            let (disposition, process) =
-                (SpecDisposition::from_summary(summary), summary.parallel_process);
+            let disposition = SpecDisposition::from_summary(summary);
+            let process = summary.parallel_process;
             test.is_listed = true;
             test.is_serial = summary.labels.iter().any(|label| label == "Serial");
             test.is_cut_short =

@@ -82,7 +82,9 @@ pub(crate) fn read(
 ) -> Result<bool, FileError> {
     let mut reader =
         Reader { content, running: BTreeMap::new(), builds: BTreeMap::new(), bytes: 0, line: 0 };
-    let (mut bytes, mut has_warned, mut has_event) = (Vec::new(), false, false);
+    let mut bytes = Vec::new();
+    let mut has_warned = false;
+    let mut has_event = false;
     while input.by_ref().take(MAX_EVENT_LINE_BYTES as u64 + 1).read_until(b'\n', &mut bytes)? > 0 {
         reader.line += 1;
         if bytes.len() > MAX_EVENT_LINE_BYTES {

@@ -197,7 +197,8 @@ impl<R: Read> Reader<'_, R> {
     /// Reads a `<testcase>` through its end tag, determines its outcome, and adds it to the results. Ginkgo specs
     /// that were not selected go to the `roster` instead.
     fn read_case(&mut self) -> Result<(), FileError> {
-        let (line, name) = (self.xml.line(), self.xml.attribute("name").to_owned());
+        let line = self.xml.line();
+        let name = self.xml.attribute("name").to_owned();
         let time = truncated(self.xml.attribute("time").trim());
         let is_nameless = name.is_empty() && self.xml.attribute("classname").is_empty();
         let class = match self.xml.attribute("classname") {
@@ -294,7 +295,8 @@ impl<R: Read> Reader<'_, R> {
 
     /// Reads the elements within a case.
     fn read_case_children(&mut self, case: &mut Case) -> Result<(), FileError> {
-        let (mut depth, mut has_message) = (0, false);
+        let mut depth = 0;
+        let mut has_message = false;
         while let Some(event) = self.xml.next_event()? {
             if event == ElementEvent::End {
                 depth -= 1;

@@ -98,7 +98,8 @@ pub(crate) fn is_go_status_line(line: &str) -> bool {
 
 /// The failures in the text of a `<failure>`, at least one. Text that is not in Ginkgo's format is one message.
 fn split_failures(text: &str) -> Vec<AttemptFailure> {
-    let (mut rest, mut failures) = (text.trim(), Vec::new());
+    let mut rest = text.trim();
+    let mut failures = Vec::new();
     while let Some(body) = STATES.iter().find_map(|state| rest.strip_prefix(state)) {
         let location = LOCATION.captures(body);
         let line =

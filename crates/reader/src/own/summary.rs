@@ -71,7 +71,8 @@ pub fn assemble(
             .and_then(|report| Ok((report, plugins::read_tests_and_status(summary, &target_dir)?)));
         let (TargetReport(mut content), (plugin_tests, plugin_status)) =
             content.unwrap_or_else(|error| {
-                let (id, target) = (summary.run.clone(), json.name.clone());
+                let id = summary.run.clone();
+                let target = json.name.clone();
                 run.errors.push(ReadError::Target { run: id, target, source: Box::new(error) });
                 (
                     TargetReport::default(),

@@ -90,7 +90,8 @@ fn test_item(test: &Test) -> SonobuoyItem {
 
 /// One item for each event that ends a test.
 fn go_tests(input: impl BufRead) -> Result<Vec<SonobuoyItem>, FileError> {
-    let (mut items, mut used) = (Vec::new(), UsedBytes::default());
+    let mut items = Vec::new();
+    let mut used = UsedBytes::default();
     for line in input.split(b'\n') {
         let event: Event =
             serde_json::from_str(&String::from_utf8_lossy(&line?)).unwrap_or_default();
@@ -109,7 +110,8 @@ fn go_tests(input: impl BufRead) -> Result<Vec<SonobuoyItem>, FileError> {
 /// The outermost suites, each with the cases directly within it.
 fn junit_suites(input: impl Read) -> Result<Vec<SonobuoyItem>, FileError> {
     let mut xml = XmlElementReader::new(input);
-    let (mut suites, mut used) = (Vec::new(), UsedBytes::default());
+    let mut suites = Vec::new();
+    let mut used = UsedBytes::default();
     while let Some(event) = xml.next_event()? {
         if event == ElementEvent::End || xml.name() != "testsuite" {
             continue;
@@ -134,7 +136,8 @@ fn junit_suites(input: impl Read) -> Result<Vec<SonobuoyItem>, FileError> {
 fn junit_case(xml: &mut XmlElementReader<impl Read>) -> Result<SonobuoyItem, FileError> {
     let mut case = SonobuoyItem::new(xml.attribute("name"), "passed");
     while xml.next_event()? == Some(ElementEvent::Start) {
-        let (element, message) = (xml.name().to_owned(), xml.attribute("message").to_owned());
+        let element = xml.name().to_owned();
+        let message = xml.attribute("message").to_owned();
         let Excerpt { mut text, left_out } = match element.as_str() {
             "failure" | "error" => {
                 if case.status != "skipped" {

@@ -44,8 +44,11 @@ impl Takeover {
             Ok(body) => body.to_bytes(),
             Err(status) => return Ok(status.into_http()),
         };
-        let (deadline, servers) = (Instant::now() + self.timeout, endpoints.servers.len());
-        let (mut calls, mut calls_without_standby, mut first_refusal) = (0, 0, None);
+        let deadline = Instant::now() + self.timeout;
+        let servers = endpoints.servers.len();
+        let mut calls = 0;
+        let mut calls_without_standby = 0;
+        let mut first_refusal = None;
         loop {
             let request = Request::from_parts(head.clone(), Body::new(Full::new(body.clone())));
             let result = endpoints.current_server().oneshot(request).await;

@@ -132,7 +132,8 @@ impl Tracker {
 
     /// Begins a survey, unless all addresses are known to have the client's ledger.
     pub(crate) fn begin_survey(&mut self) -> bool {
-        let (ours, mut is_needed) = (self.confirmed.ledger, self.confirmed.ledger.is_none());
+        let ours = self.confirmed.ledger;
+        let mut is_needed = self.confirmed.ledger.is_none();
         for address in &mut self.addresses {
             let heard = address.heard.take();
             address.ledger = address.ledger.or(heard);

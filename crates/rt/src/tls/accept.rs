@@ -183,8 +183,8 @@ impl Stream for Incoming {
                     continue;
                 }
             };
-            let (slot, close_requested) =
-                (ConnectionSlot::take(&this.open_connections), this.close_requested.clone());
+            let slot = ConnectionSlot::take(&this.open_connections);
+            let close_requested = this.close_requested.clone();
             match this.credentials.clone() {
                 None => this.handshakes.spawn(Connection::plain(stream, close_requested, slot)),
                 Some(credentials) => {

@@ -71,7 +71,8 @@ impl Credentials {
             errors: 0,
             last_error: None,
         };
-        let (renewals, state) = (AtomicU64::new(0), Mutex::new(state));
+        let renewals = AtomicU64::new(0);
+        let state = Mutex::new(state);
         Ok(Self(Arc::new(CredentialsInner { files: files.clone(), identity, renewals, state })))
     }
 

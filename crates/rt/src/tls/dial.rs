@@ -48,7 +48,8 @@ impl Credentials {
         open: impl Fn() -> F + Clone + Send + Sync + 'static,
     ) -> Dial {
         Arc::new(move || {
-            let (uri, open) = (format!("https://{host}").parse().ok(), open.clone());
+            let uri = format!("https://{host}").parse().ok();
+            let open = open.clone();
             let channel = uri.and_then(|uri| {
                 channel_over(uri, host, self.clone(), limits::CONNECT_TIMEOUT, move |_| open())
             });
@@ -71,7 +72,8 @@ fn channel_over<S: Io, F: Future<Output = io::Result<S>> + Send + 'static>(
     parts.scheme = Some(http::uri::Scheme::HTTP);
     let address = Uri::from_parts(parts).ok()?;
     let connect = tower::service_fn(move |address: Uri| {
-        let (opening, name) = (open(address), name.clone());
+        let opening = open(address);
+        let name = name.clone();
         // Get the TLS configuration anew for each connection, because the certificate files may have changed.
         let config = Arc::clone(&credentials.current_configs().client);
         async move {

@@ -88,7 +88,8 @@ pub(super) fn load_tls_configs(
     for anchor in ca_certificates {
         roots.add(anchor).map_err(setup_error)?;
     }
-    let (roots, provider) = (Arc::new(roots), Arc::new(aws_lc_rs::default_provider()));
+    let roots = Arc::new(roots);
+    let provider = Arc::new(aws_lc_rs::default_provider());
     let client_verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
             .build()
@@ -96,7 +97,8 @@ pub(super) fn load_tls_configs(
     let server = server_config(&client_verifier, &provider, chain.clone(), key.clone_key())
         .map_err(setup_error)?;
     let client = client_config(&roots, &provider, chain, key).map_err(setup_error)?;
-    let (server, client) = (Arc::new(server), Arc::new(client));
+    let server = Arc::new(server);
+    let client = Arc::new(client);
     Ok((TlsConfigs { contents, server, client, client_verifier, not_after }, identity))
 }
 
@@ -172,7 +174,8 @@ fn not_after(
         let at = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
         check_chain(ca_certificates, chain, at).is_ok()
     };
-    let (mut valid, mut expired) = (now.as_secs(), YEAR_10000);
+    let mut valid = now.as_secs();
+    let mut expired = YEAR_10000;
     while valid + 1 < expired {
         let middle = valid.midpoint(expired);
         if is_valid(middle) { valid = middle } else { expired = middle }

@@ -87,7 +87,9 @@ pub fn finished_json(export: &ExportMetadata) -> Result<Vec<u8>, ExportError> {
 /// # Errors
 /// When the file cannot be read, or the copy cannot be written.
 pub fn copy_junit(junit: impl Read, mut out: impl Write) -> io::Result<()> {
-    let (mut junit, mut piece, mut is_tag) = (BufReader::new(junit), Vec::new(), false);
+    let mut junit = BufReader::new(junit);
+    let mut piece = Vec::new();
+    let mut is_tag = false;
     // In the files of a run, every `<` begins a tag.
     while junit.by_ref().take(MAX_PIECE_BYTES).read_until(b'<', &mut piece)? > 0 {
         match piece.strip_prefix(b"skipped message=") {

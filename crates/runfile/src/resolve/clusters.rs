@@ -106,7 +106,8 @@ pub(super) fn resolve(
                 if let (true, Some(path), Some(template)) =
                     (is_new_name, &kubeconfig, &entry.kubeconfig)
                 {
-                    let (cluster, path) = (name.clone(), path.clone());
+                    let cluster = name.clone();
+                    let path = path.clone();
                     let resource =
                         MentionedResource::Kubeconfig { cluster, path, context: context.clone() };
                     let context = entry.context.as_ref().map(|context| context.span);

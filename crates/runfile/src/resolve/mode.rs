@@ -25,7 +25,8 @@ impl Mode {
                     self.report_conflict(key, span, expander);
                 }
             };
-        let (focus, skip) = (self.focus(), self.skip());
+        let focus = self.focus();
+        let skip = self.skip();
         if let Some(from_file) = &raw.focus {
             check_patterns("suite.focus", &suite.focus, from_file.span, &focus, expander);
         }

@@ -189,7 +189,8 @@ async fn snapshot_cluster(
     stop: impl Future<Output = ()>,
     notices: &Notices,
 ) -> Result<(), Error> {
-    let (name, path) = (cluster.name(), directory.display());
+    let name = cluster.name();
+    let path = directory.display();
     let work = multibeam_kubernetes::snapshot::take(cluster, directory, settings, stop);
     let gaps = notices.with_progress(&format!("taking a snapshot of {name}"), work).await;
     let gaps = gaps.map_err(|error| write_error(directory, error))?;

@@ -72,7 +72,8 @@ impl ControlSocket {
                 None => Some(connection),
             })
         });
-        let (tasks, (writes, requests)) = (TaskGroup::new(), mpsc::channel(1));
+        let tasks = TaskGroup::new();
+        let (writes, requests) = mpsc::channel(1);
         let spawner = tasks.spawner();
         let service = ControlService {
             directory: directory.clone(),
@@ -80,8 +81,8 @@ impl ControlSocket {
             write_requests: writes,
             spawner: spawner.clone(),
         };
-        let (routes, drained) =
-            (Routes::new(ControlServer::new(service.clone())), spawner.drain_signal().requested());
+        let routes = Routes::new(ControlServer::new(service.clone()));
+        let drained = spawner.drain_signal().requested();
         let server = serve(uds::server(), (), routes, control_connections, drained);
         spawn_server(&spawner, "control socket", (), server);
         Ok(Self { service, coordinator, write_requests: Mutex::new(requests), tasks, file })

@@ -207,8 +207,9 @@ async fn start_services(
     resources: &ServiceResources,
     notices: &Notices,
 ) -> Result<(RunClient, Workers, CoordinatorService), Error> {
-    let (directory, ledger, spawner) =
-        (locked_run.directory(), &resources.ledger, &resources.tasks.spawner());
+    let directory = locked_run.directory();
+    let ledger = &resources.ledger;
+    let spawner = &resources.tasks.spawner();
     let mut interrupted = std::pin::pin!(resources.control.wait_for_stop_following(true));
     let liveness_file = directory.suite_processes_lock_path();
     let liveness_file = tokio::select! {
@@ -231,10 +232,8 @@ async fn start_services(
         }
     };
     let shard_settings = load_saved_durations(directory, notices)?;
-    let (history, shard_filter) = (
-        shard_settings.add_durations_to(history),
-        ShardJob::load_catalog_filter(&spec, directory, shard_settings)?,
-    );
+    let history = shard_settings.add_durations_to(history);
+    let shard_filter = ShardJob::load_catalog_filter(&spec, directory, shard_settings)?;
     let stored_request = RunRequest::load(directory)?;
     let (connector, incoming) = memory::duplex();
     let channel = connector.channel();
@@ -288,7 +287,8 @@ async fn start_services(
     let mut served = RunClient::from_endpoints(channel.clone().into(), directory.name());
     let criteria = stored_request.map(|request| request.triage_criteria).unwrap_or_default();
     let spec_json = submission_json(&encrypt_secrets(&spec, notices), &criteria, None)?;
-    let (spec_json, run) = (spec_json.into(), directory.name());
+    let spec_json = spec_json.into();
+    let run = directory.name();
     let request = SubmitRequest { spec_json, resume_run, force, run };
     let Some(pod_settings) = &spec.pods else {
         served.run = served.coordinator.submit(request).await?.into_inner().run;
@@ -304,7 +304,8 @@ async fn start_services(
         return Ok((served, workers, coordinator));
     };
     let (opener, pod_connections) = reverse::connections();
-    let (layers, routes) = ((roles::pods(), ExtractLayer), add_embedded_services(routes, ledger));
+    let layers = (roles::pods(), ExtractLayer);
+    let routes = add_embedded_services(routes, ledger);
     let pod_server = serve(reverse::server(), layers, routes, pod_connections, drained());
     spawn_server(spawner, "worker pods", (), pod_server);
     // Connect the worker pods before submitting. On a resume, the submit waits until the pods confirm that their

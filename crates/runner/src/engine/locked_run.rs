@@ -54,7 +54,8 @@ impl LockedRun {
         force: bool,
         control: &Control,
     ) -> Result<Self, Error> {
-        let (run, previous_phase) = (dir_lock.directory(), dir_lock.phase());
+        let run = dir_lock.directory();
+        let previous_phase = dir_lock.phase();
         if matches!(previous_phase, Phase::Cancelled { .. }) && !force {
             return Err(Error::input(format!("run {} was cancelled", run.name()))
                 .hint("--force resumes it anyway"));

@@ -191,11 +191,13 @@ async fn start_in_all_clusters(
 ) -> Result<Vec<PodWorker>, Error> {
     let mut starts = JoinSet::new();
     for (id, cluster) in (0..).map(ClusterId).zip(&spec.clusters) {
-        let (cluster, shared, run_client) =
-            (cluster.clone(), Arc::clone(shared), run_client.clone());
+        let cluster = cluster.clone();
+        let shared = Arc::clone(shared);
+        let run_client = run_client.clone();
         starts.spawn(async move { start_in_cluster(id, &cluster, shared, run_client).await });
     }
-    let (mut pod_workers, mut result) = (Vec::new(), Ok(()));
+    let mut pod_workers = Vec::new();
+    let mut result = Ok(());
     while let Some(started) = starts.join_next().await {
         let started = started.or_fail(ErrorKind::Environment).flatten();
         result = combine_results(result, started.map(|added| pod_workers.extend(added)));
@@ -230,7 +232,8 @@ async fn start_in_cluster(
     shared: Arc<SharedPodState>,
     run_client: RunClient,
 ) -> Result<Vec<PodWorker>, Error> {
-    let (name, notices) = (&cluster.name, &shared.notices);
+    let name = &cluster.name;
+    let notices = &shared.notices;
     if cluster.kubeconfig.is_none() {
         return Err(Error::input(format!("cluster {name} has no kubeconfig"))
             .hint("worker pods are created with it: set `kubeconfig` in the run file"));

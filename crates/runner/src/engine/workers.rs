@@ -82,7 +82,8 @@ pub(super) fn start_local_workers(
     let has_one_worker = matches!(&spec.clusters[..], [cluster] if cluster.workers == 1);
     let deferred_probe =
         (has_one_worker && spec.targets.len() == 1).then(DeferredProbe::starting_now);
-    let (stop, mut tasks) = (watch::Sender::new(false), Vec::new());
+    let stop = watch::Sender::new(false);
+    let mut tasks = Vec::new();
     for cluster in &spec.clusters {
         for number in 1..=cluster.workers {
             let config = AgentConfig {
@@ -95,15 +96,18 @@ pub(super) fn start_local_workers(
                 let worker = WorkerId(format!("{}{restart_suffix}", config.worker));
                 AgentConfig { worker, ..config.clone() }
             };
-            let (coordinator, aggregator) = (coordinator.clone().into(), aggregator.clone());
-            let (stop_request, drain) = (stop.subscribe(), spawner.drain_signal());
+            let coordinator = coordinator.clone().into();
+            let aggregator = aggregator.clone();
+            let stop_request = stop.subscribe();
+            let drain = spawner.drain_signal();
             let name = format!("worker {} {number}", cluster.name);
             tasks.push(spawner.spawn(name, async move {
                 // The drain signal means that this process is exiting. The worker then stops without waiting for its
                 // specs to clean up.
                 let force_exit = || drain.clone().requested();
                 let shutdown = || {
-                    let (mut stop_request, exiting) = (stop_request.clone(), force_exit());
+                    let mut stop_request = stop_request.clone();
+                    let exiting = force_exit();
                     async move {
                         tokio::select! {
                             _ = stop_request.wait_for(|stop_request| *stop_request) => {}

@@ -89,7 +89,8 @@ async fn inspect_cluster(cluster: &ClusterSpec) -> Option<CapacityEstimate> {
         timeout(CAPACITY_TIMEOUT, NodeSnapshot::read(&cluster)),
     )
     .await;
-    let (requested, nodes) = (requested.ok().and_then(Result::ok), nodes.ok()?.ok()?);
+    let requested = requested.ok().and_then(Result::ok);
+    let nodes = nodes.ok()?.ok()?;
     Some(CapacityEstimate {
         available: nodes.free_capacity(requested.as_ref()),
         are_pods_unknown: requested.is_none(),
@@ -118,8 +119,8 @@ fn initial_limit_message(
             format!("{cpus:.1} CPUs, {}, and {pods} pods {qualifier}", format_byte_size(memory))
         },
     );
-    let (names, limit) =
-        (join_with_and(clusters), estimate.limit.min(ConcurrencyBounds::for_host(free).first));
+    let names = join_with_and(clusters);
+    let limit = estimate.limit.min(ConcurrencyBounds::for_host(free).first);
     let shared = if clusters.len() > 1 { " share a host" } else { "" };
     format!(
         "{names}{shared}: starting with {limit} concurrent specs, more if they are mostly idle ({basis})"

@@ -51,8 +51,8 @@ pub(super) async fn write_dry_run_results(
     notices: &Notices,
 ) -> Result<RunJson, Error> {
     let directory = dir_lock.directory();
-    let (started, seed) =
-        (now_as_go_time(), spec.seed.unwrap_or_else(multibeam_coordinator::random_seed));
+    let started = now_as_go_time();
+    let seed = spec.seed.unwrap_or_else(multibeam_coordinator::random_seed);
     let mut targets = Vec::new();
     for target in &spec.targets {
         targets.push(write_target(spec, target, seed, directory).await?);

@@ -76,8 +76,8 @@ async fn read_clusters(
     notices: &Notices,
 ) -> Result<(Vec<ClusterSpec>, TestedClusters), Error> {
     let ledger = OfflineLedger::open_with_lock(dir_lock, notices).await?;
-    let (spec, tested) =
-        (submitted_spec(&ledger.results, &ledger.record.run.0).await, ledger.tested_clusters());
+    let spec = submitted_spec(&ledger.results, &ledger.record.run.0).await;
+    let tested = ledger.tested_clusters();
     ledger.close().await;
     Ok((spec?.clusters, tested?))
 }
@@ -112,8 +112,8 @@ fn candidates(
     let mut candidates = Vec::new();
     for file in files {
         let resolve = |context: Option<&String>| {
-            let (kubeconfig, context) =
-                (Vec::from_iter(file.cloned()), Vec::from_iter(context.cloned()));
+            let kubeconfig = Vec::from_iter(file.cloned());
+            let context = Vec::from_iter(context.cloned());
             resolve_cluster_flags(&ClusterSelection { kubeconfig, context })
         };
         let named =
@@ -138,7 +138,8 @@ async fn match_first(
     candidates.dedup();
     let mut first_error = None;
     for chosen in candidates {
-        let (path, access) = (kubeconfig_path(&chosen, None)?, chosen.connection_settings());
+        let path = kubeconfig_path(&chosen, None)?;
+        let access = chosen.connection_settings();
         if let Some(cluster) =
             clusters.iter().find(|cluster| is_used_by(cluster, &path, &chosen.context))
         {

@@ -36,7 +36,9 @@ pub(super) async fn prepare_run(
     run: &mut ResolvedRun,
     control: &Control,
 ) -> Result<PreparedRun, Error> {
-    let (location, resume_id, notices) = (&run.location, &run.resume_id, &run.notices);
+    let location = &run.location;
+    let resume_id = &run.resume_id;
+    let notices = &run.notices;
     Ok(match (&run.start_kind, &location.endpoint) {
         (StartKind::New(spec), None) => {
             let locked_run = match run.startup.locked_run.take() {

@@ -496,8 +496,9 @@ async fn load_run_file_and_suites(
         // in it.
         let unchecked_file = match (&run_file, path) {
             (Err(_), Some(path)) => {
-                let (mode, nothing, quiet) =
-                    (options.mode, PathChecks::NOTHING, &Notices::default());
+                let mode = options.mode;
+                let nothing = PathChecks::NOTHING;
+                let quiet = &Notices::default();
                 let with_flags =
                     selection.load_on_top_of(path, None, mode, purpose, nothing, quiet);
                 with_flags.or_else(|_| load_run_file(path, mode, nothing, quiet)).ok()

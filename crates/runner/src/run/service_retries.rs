@@ -134,7 +134,8 @@ pub(super) async fn start_and_wait(
     let mut handle = watch_run(retry_run.clone());
     let end_request_or_timeout = tokio::time::timeout(plan.timeout, control.wait_for_end_request());
     tokio::pin!(end_request_or_timeout);
-    let (mut is_cancelled, mut report) = (false, plan.reporter(notices));
+    let mut is_cancelled = false;
+    let mut report = plan.reporter(notices);
     loop {
         tokio::select! {
             end_request = &mut end_request_or_timeout, if !is_cancelled => {

@@ -54,7 +54,8 @@ pub(super) async fn collect_results(
 ) -> Result<EndedRun, Error> {
     let notices = &run.notices;
     let client = started.client.clone();
-    let (id, path) = (&client.run, started.directory.path().to_owned());
+    let id = &client.run;
+    let path = started.directory.path().to_owned();
     let reports = async {
         let RunSummaries { suite_only: suite, full } =
             fetch_into_run_dir(&client.results, id, &dir_lock.phase(), &dir_lock).await?;

@@ -109,8 +109,8 @@ impl RunStartup {
 /// default name, so such a run also needs the same suite and clusters. If none has, only the newest run can stand in.
 fn previous_run_of_job(run: &Run, selection: &Selection) -> Option<ExpectedResults> {
     let name = selection.name.as_deref().unwrap_or(DEFAULT_RUN_NAME);
-    let (flags, target) =
-        (GivenFlags::from_run(run), selection.suite.as_deref().map(target_name_for_binary));
+    let flags = GivenFlags::from_run(run);
+    let target = selection.suite.as_deref().map(target_name_for_binary);
     let directories = own::all_run_directories(run.location.results_dir());
     let mut earlier = directories.iter().rev().filter_map(|directory| {
         Some((directory, own::read_expected_results(directory.path()).ok()??))

@@ -150,7 +150,8 @@ async fn save_for_background(
     run: &ResolvedRun,
     dir_lock: &RunDirOwner,
 ) -> Result<DetachedRun, Error> {
-    let (directory, notices) = (dir_lock.directory(), &run.notices);
+    let directory = dir_lock.directory();
+    let notices = &run.notices;
     if let StartKind::New(spec) = &run.start_kind {
         if !run.is_dry_run {
             embedded::save_spec(directory, spec, notices)?;
@@ -245,8 +246,10 @@ async fn run_in_this_process(
     locked_run: &LockedRun,
     caller: &CallerChannel,
 ) -> Result<Outcome, Error> {
-    let (dir_lock, control) = (&locked_run.dir_lock, &caller.control);
-    let (plugins, run) = (PluginStage::new(run.plugins.take(), dir_lock)?, &run);
+    let dir_lock = &locked_run.dir_lock;
+    let control = &caller.control;
+    let plugins = PluginStage::new(run.plugins.take(), dir_lock)?;
+    let run = &run;
     let existing_summary = plugins
         .as_ref()
         .map(|plugins| plugins.summary_if_plugins_are_next(&locked_run.previous_phase))
@@ -306,7 +309,8 @@ async fn run_suite(
     locked_run: &LockedRun,
     caller: &CallerChannel,
 ) -> Result<EndedRun, Error> {
-    let (dir_lock, client) = (&locked_run.dir_lock, &started.client);
+    let dir_lock = &locked_run.dir_lock;
+    let client = &started.client;
     let follow_result = async {
         let resumed_spec = started
             .embedded
@@ -391,7 +395,8 @@ async fn start_in_this_process(
     locked_run: &LockedRun,
     caller: &CallerChannel,
 ) -> Result<StartedRun, Error> {
-    let (directory, notices) = (locked_run.directory().clone(), &run.notices);
+    let directory = locked_run.directory().clone();
+    let notices = &run.notices;
     let spool = AuditSpool::start(directory.path(), notices).await?;
     let durations = LocalHistory::new(directory.results()).load(notices);
     let embedded = EmbeddedServices::start(
@@ -454,7 +459,8 @@ async fn run_plugins(
     caller: &CallerChannel,
 ) -> Result<EndedRun, Error> {
     let Some(plugins) = plugins else { return Ok(ended) };
-    let (control, notices) = (&caller.control, &run.notices);
+    let control = &caller.control;
+    let notices = &run.notices;
     let (status, summary) =
         plugins.run((ended.status, ended.summary), control.wait_for_end_request(), notices).await?;
     snapshot::take_planned_snapshots(

@@ -44,7 +44,8 @@ pub(super) async fn classify_failures(
     ended: &mut EndedRun,
     control: &Control,
 ) -> Result<(), Error> {
-    let (criteria, dir_lock) = (&run.request.triage_criteria, &ended.dir_lock);
+    let criteria = &run.request.triage_criteria;
+    let dir_lock = &ended.dir_lock;
     let _step = run.notices.slow_step("checking the results");
     enter_phase(dir_lock, FinishingStep::Conclusion.into());
     // Another command may have requested the files just as the suite finished. Delete any checksums from that write,
@@ -137,7 +138,8 @@ pub(super) async fn confirm_failures(
     control: &Control,
 ) {
     let Outcome { summary, status, directory, .. } = outcome;
-    let (options, notices) = (&run.request.options, &run.notices);
+    let options = &run.request.options;
+    let notices = &run.notices;
     if !(options.confirm_failures && status.verdict.is_some() && has_retryable_failures(summary)) {
         return;
     }

@@ -169,7 +169,8 @@ impl ClusterDiagnoses {
             });
             let versions = join_all(versions).await;
             let versions = Vec::from_iter(versions.iter().map(Option::as_deref));
-            let (release, registry) = (release.as_deref(), options.registry.as_deref());
+            let release = release.as_deref();
+            let registry = options.registry.as_deref();
             pulls::images_by_cluster(release, registry, run_file.as_mut(), &versions, notices)
                 .await?
         } else {
@@ -377,8 +378,8 @@ async fn run_cluster_pod_checks(
     let announce_extension = async {
         let stages = if capacity.is_scarce { 2 } else { 1 };
         sleep(stages * settings.deadline + NAMESPACE_DELETION_TIMEOUT).await;
-        let (name, minutes) =
-            (cluster.name(), (stages * deadline::EXTENDED_DEADLINE).as_secs() / 60);
+        let name = cluster.name();
+        let minutes = (stages * deadline::EXTENDED_DEADLINE).as_secs() / 60;
         notices.info(format_args!(
             "{name}: some checks are inconclusive, so they are repeated for up to {minutes} minutes"
         ));

@@ -134,8 +134,8 @@ fn add_plugin(
     plugin: &PluginJson,
     pod_logs: &str,
 ) -> Result<(), ExportError> {
-    let (directory, prefix) =
-        (target_dir.join(PLUGINS).join(&plugin.name), format!("plugins/{name}"));
+    let directory = target_dir.join(PLUGINS).join(&plugin.name);
+    let prefix = format!("plugins/{name}");
     let [driver, format] = [format!("{:?}", plugin.driver), format!("{:?}", plugin.result_format)];
     tarball.add_plugin_definition(
         name,

@@ -188,7 +188,8 @@ async fn await_active(
 ) -> Result<(), Status> {
     let deadline = tokio::time::Instant::now() + ACTIVATION_TIMEOUT;
     let mut failures = 0;
-    let (mut should_wait, mut has_warned) = (false, false);
+    let mut should_wait = false;
+    let mut has_warned = false;
     loop {
         let url = endpoints.current_url();
         let status = match ask_role(endpoints).await {

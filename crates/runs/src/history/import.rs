@@ -116,8 +116,8 @@ impl DurationImport {
         self.failed
             .extend(run.errors.into_iter().map(|error| (location.path.clone(), error.into())));
         let is_multibeam_run = location.kind == RunLocationKind::Own;
-        let (source, has_one_target) =
-            (if is_multibeam_run { run.id } else { source_id(location)? }, run.targets.len() == 1);
+        let source = if is_multibeam_run { run.id } else { source_id(location)? };
+        let has_one_target = run.targets.len() == 1;
         for target in run.targets.into_iter().filter(|target| !target.tests.is_empty()) {
             let mut problems = Problems::default();
             let tests = target.tests.iter().filter(|test| test.role == TestRole::Test);

@@ -28,7 +28,8 @@ pub(super) fn render_enclosed_run(path: &Path) -> Result<Option<String>, Error> 
         ([run], None) if unpacked.locations.len() == 1 => run,
         (_, None) => return Ok(None),
         (_, Some(run)) => {
-            let (path, run) = (path.display(), run.name());
+            let path = path.display();
+            let run = run.name();
             return Err(Error::input(format!("{path} has several runs, and run {run} is incomplete"))
                 .hint("name the directory of one run, unpacked, or join the jobs of a matrix with `multibeam merge`"));
         }

@@ -157,7 +157,8 @@ impl Grid for PreparedColumns {
         }
         let prepared = self.clone();
         let columns = futures::stream::iter(runs).filter_map(move |ended| {
-            let (prepared, key) = (prepared.clone(), cache::run_key(&ended));
+            let prepared = prepared.clone();
+            let key = cache::run_key(&ended);
             async move {
                 let cache = prepared.with_store(move |store| store.read(&key)).await.transpose()?;
                 Some(cache.map(|cache| RunColumns { run: ended.run, cache: cache.into() }))

@@ -378,8 +378,9 @@ impl FailedSpec {
                 self.other_clusters.iter().filter(|other| other.has_passed == Some(has_passed));
             Vec::from_iter(others.map(|other| &other.cluster))
         };
-        let (passing, failing, original) =
-            (clusters_where(true), clusters_where(false), &self.cluster);
+        let passing = clusters_where(true);
+        let failing = clusters_where(false);
+        let original = &self.cluster;
         let retries = format!("{retries} of {retries}");
         match (join_with_and(&passing), join_with_and(&failing)) {
             _ if passing.is_empty() && failing.is_empty() => format!("fails alone, {retries}"),

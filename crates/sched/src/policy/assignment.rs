@@ -81,8 +81,8 @@ impl Run {
                 .min()
         };
         let mut group = best_group(duration_limit, |_| true)?;
-        let (expected, time_left) =
-            (group.expected.0, horizon.max_group_duration(session.id, busy_until));
+        let expected = group.expected.0;
+        let time_left = horizon.max_group_duration(session.id, busy_until);
         let can_wait =
             || expected < time_left.max(self.host_busy_time(session.target, session.cluster)) / 4;
         if usage.is_lightly_loaded() && can_wait() {

@@ -141,7 +141,8 @@ impl<'a> CandidateProcess<'a> {
         group: &Group,
         queued: bool,
     ) -> Result<(), Ineligibility> {
-        let (Self { run, session, .. }, target) = (self, self.target());
+        let Self { run, session, .. } = self;
+        let target = self.target();
         self.check_compatible(group)?;
         // A group that was already tried elsewhere may have no other cluster left, so it is not throttled.
         let is_throttled =

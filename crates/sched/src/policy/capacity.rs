@@ -71,7 +71,8 @@ impl Run {
 
     /// The maximum number of processes that a target can use on a cluster, with its current or expected workers.
     pub(crate) fn max_processes(&self, target: TargetId, id: ClusterId) -> u32 {
-        let (target, cluster) = (&self.targets[&target], &self.clusters[&id]);
+        let target = &self.targets[&target];
+        let cluster = &self.clusters[&id];
         let slots = self.workers_on(id).map(|(id, worker)| {
             if self.loads.contains_key(id) { MAX_PROCESSES } else { worker.slots }
         });
@@ -156,7 +157,8 @@ impl Run {
         id: ClusterId,
         predicate: fn(&GroupPlan) -> bool,
     ) -> usize {
-        let (state, cluster) = (&self.targets[&target], &self.clusters[&id]);
+        let state = &self.targets[&target];
+        let cluster = &self.clusters[&id];
         let declines_groups =
             |session: &Session| session.target == target && session.declines_parallel_groups;
         if state.parallel_pool.is_empty() || self.session_on(id).is_some_and(declines_groups) {
@@ -173,7 +175,8 @@ impl Run {
                     || candidate.accepts_any_group()
                         && !(all_avoid_first_process && process.id.number.is_first()))
         };
-        let (mut local_claims, mut remote_claims) = (0, 0);
+        let mut local_claims = 0;
+        let mut remote_claims = 0;
         for (session, _) in
             self.processes_of(target).filter(|(entry, process)| claims_a_group(entry, process))
         {

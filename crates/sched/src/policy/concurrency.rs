@@ -170,7 +170,8 @@ impl Run {
         let concurrency = &self.limits.concurrency;
         let rules = concurrency.by_tag.as_slice();
         let groups_per_rule = vec![0; rules.len()];
-        let (cluster, target) = (&self.clusters[&session.cluster], &self.targets[&session.target]);
+        let cluster = &self.clusters[&session.cluster];
+        let target = &self.targets[&session.target];
         let mut usage = ClusterUsage {
             rules,
             cluster,

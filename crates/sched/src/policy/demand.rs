@@ -21,7 +21,8 @@ impl Run {
     /// How many more processes a session (one Ginkgo run on one cluster) should start now; `None` if its number of
     /// processes is fixed.
     pub(crate) fn processes_to_start(&self, session: &Session) -> Option<usize> {
-        let (cluster, target) = (&self.clusters[&session.cluster], &self.targets[&session.target]);
+        let cluster = &self.clusters[&session.cluster];
+        let target = &self.targets[&session.target];
         let limit = cluster.auto_concurrency_limit()?;
         let wave_size =
             if cluster.concurrency_limit.is_lowered() { OVERLOAD_WAVE_SIZE } else { limit }
@@ -30,7 +31,8 @@ impl Run {
         let serving = || session.processes.values().filter(|process| process.accepts_groups());
         let starting = serving().filter(|process| !process.has_requested_group()).count();
         let free = serving().filter(|process| process.has_no_attempts()).count();
-        let (mut usage, mut admitted) = (self.cluster_usage(session), 0);
+        let mut usage = self.cluster_usage(session);
+        let mut admitted = 0;
         let max_new = if usage.is_full() {
             0
         } else {
@@ -60,7 +62,8 @@ impl Run {
     /// How many more processes a target needs so that all its other groups finish before its longest group does. If
     /// clusters share a host, the goal is no earlier than that host can finish the work. Returns at most `max_new`.
     fn process_shortfall(&self, session: &Session, max_new: usize) -> usize {
-        let (id, target) = (session.target, &self.targets[&session.target]);
+        let id = session.target;
+        let target = &self.targets[&session.target];
         let mut work_per_process = Vec::new();
         for other in self.sessions_of(id).filter(|other| !other.declines_parallel_groups) {
             let serving = other.processes.values().filter(|process| process.accepts_groups());

@@ -114,7 +114,8 @@ impl Run {
         if session.declines_parallel_groups {
             return true;
         }
-        let (mut processes, state) = (session.processes.values(), &self.targets[&session.target]);
+        let mut processes = session.processes.values();
+        let state = &self.targets[&session.target];
         let longest = horizon.max_group_duration(session.id, Duration::ZERO);
         !state.parallel_pool.is_empty()
             && processes.all(Process::has_nothing_to_do)

@@ -89,7 +89,8 @@ impl Run {
 
     /// The weight that a cluster may run while the other clusters on its host run `neighbor_weight`.
     pub(crate) fn allowed_weight(&self, id: ClusterId, neighbor_weight: f64) -> f64 {
-        let (budget, clusters) = (self.budget(id), self.host_neighbors(id).count() + 1);
+        let budget = self.budget(id);
+        let clusters = self.host_neighbors(id).count() + 1;
         (budget - neighbor_weight).max(budget / clusters as f64)
     }
 
@@ -130,7 +131,8 @@ impl Run {
     /// [`Self::host_busy_time`], if the host is the bottleneck for the parallel groups and the target has several clusters
     /// on it.
     pub(crate) fn host_bottleneck_time(&self, target: TargetId, id: ClusterId) -> Option<Duration> {
-        let (state, busy) = (self.target(target)?, self.host_busy_time(target, id));
+        let state = self.target(target)?;
+        let busy = self.host_busy_time(target, id);
         let is_shared = self.host_neighbors(id).any(|(other, _)| state.clusters.contains(&other));
         (is_shared && busy > state.parallel_pool.longest_duration().max(MIN_HOST_BUSY_TIME))
             .then_some(busy)

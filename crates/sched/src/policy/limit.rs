@@ -137,7 +137,9 @@ impl LoadLevel {
     /// Classifies a cluster by the worst of its workers' load samples. Overload starts at `tolerance` times the
     /// thresholds.
     pub(crate) fn from_loads<'a>(loads: impl Iterator<Item = &'a Load>, tolerance: f64) -> Self {
-        let (mut api_delay, mut pod_wait, mut slowdown) = (Duration::ZERO, Duration::ZERO, 0.0_f64);
+        let mut api_delay = Duration::ZERO;
+        let mut pod_wait = Duration::ZERO;
+        let mut slowdown = 0.0_f64;
         for load in loads {
             api_delay = api_delay.max(load.api_delay);
             pod_wait = pod_wait.max(load.pod_wait);
@@ -268,7 +270,8 @@ impl AdaptiveLimit {
     /// Sets the limit to `next`, and resets the statistics.
     fn set(&mut self, now: Moment, before: u32, next: u32, bounds: ConcurrencyBounds) {
         let limit = (next != bounds.first).then_some(next);
-        let (since, was_lowered) = (Some(now), next < before);
+        let since = Some(now);
+        let was_lowered = next < before;
         *self = Self {
             limit,
             since,

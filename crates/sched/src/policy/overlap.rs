@@ -23,7 +23,8 @@ impl Run {
     ) -> Option<GroupId> {
         let target = &self.targets[&id];
         let group = &target.groups[share.get(&target.hints.overlapping?)?];
-        let (plan, pool) = (&group.plan, &target.parallel_pool);
+        let plan = &group.plan;
+        let pool = &target.parallel_pool;
         let has_twin = target
             .serial_groups(|other| other.plan.twin.is_some())
             .any(|other| other.plan.id != plan.id && other.plan.twin == plan.twin);

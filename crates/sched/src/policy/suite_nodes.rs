@@ -49,8 +49,8 @@ impl Run {
     /// When to interrupt a stalled before-suite, if nothing else delays the target. If self-skipped specs are waiting
     /// to be retried on this cluster, the before-suite gets at least the `no_worker` timeout.
     pub(crate) fn before_suite_deadline(&self, session: &Session) -> Option<Moment> {
-        let (stalls_at, target) =
-            (self.before_suite_stalls_at(session)?, self.target(session.target)?);
+        let stalls_at = self.before_suite_stalls_at(session)?;
+        let target = self.target(session.target)?;
         let skipped_groups = target.skip_retries.len();
         let is_idle = session.processes.values().all(Process::has_no_attempts);
         let min_wait = if skipped_groups == 0 { Duration::ZERO } else { self.limits.no_worker };

@@ -39,8 +39,8 @@ impl Run {
         if !state.can_start_groups() || horizon.processes <= 1 {
             return Vec::new();
         }
-        let (longest, duration_ratio) =
-            (state.parallel_pool.longest_duration(), state.duration_ratio);
+        let longest = state.parallel_pool.longest_duration();
+        let duration_ratio = state.duration_ratio;
         let is_late = |running: &RunningAttempt| {
             self.is_overdue(running)
                 && self.attempt_time_left(running).mul_f64(duration_ratio) > MIN_TAKE_BACK_GAIN
@@ -97,7 +97,8 @@ impl Run {
         queued: &[PrefetchedGroup],
         horizon: &Horizon,
     ) -> Option<usize> {
-        let (session, process) = (self.sessions.get(&taker.session)?, self.process(taker)?);
+        let session = self.sessions.get(&taker.session)?;
+        let process = self.process(taker)?;
         let taker_finish = horizon.finish_time(session.id, Duration::ZERO);
         let duration_ratio = self.target(target)?.duration_ratio;
         let is_worthwhile = |entry: &PrefetchedGroup| {

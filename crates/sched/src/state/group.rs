@@ -127,7 +127,8 @@ impl Group {
     }
 
     pub(super) fn kind(&self, hints: &Hints) -> GroupKind {
-        let (plan, weight) = (&self.plan, hints.weight(self.plan.id));
+        let plan = &self.plan;
+        let weight = hints.weight(self.plan.id);
         GroupKind {
             has_guessed_duration: hints.guessed.contains(&plan.id),
             is_disruptive: plan.has_limit(BuiltInLimit::Disruptive),

@@ -144,7 +144,8 @@ fn describe_excess_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId)
     {
         return None;
     }
-    let (mut period, mut overall) = (Counts::new(), Counts::new());
+    let mut period = Counts::new();
+    let mut overall = Counts::new();
     recent.iter().for_each(|result| add_to_counts(&mut overall, result));
     recent.iter().find_map(|result| {
         add_to_counts(&mut period, result);
@@ -152,7 +153,8 @@ fn describe_excess_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId)
             period.get(&id).copied().filter(|counts| counts.0 >= MIN_QUARANTINE_FAILURES)?;
         let is_unlikely =
             |other: &ClusterId| {
-                let (counts, other_counts) = (overall[&id], overall[other]);
+                let counts = overall[&id];
+                let other_counts = overall[other];
                 let remaining_counts =
                     (other_counts.0 + counts.0 - failed, other_counts.1 + counts.1 - total);
                 let chance = probability_bound(failed, total, period[other])
@@ -171,10 +173,8 @@ fn describe_excess_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId)
 /// `(failures, results)`. One pass and one failure are added to the baseline, so that a small sample cannot yield an
 /// extreme rate.
 fn probability_bound(failed: u32, total: u32, baseline_counts: (u32, u32)) -> f64 {
-    let (rate, baseline) = (
-        f64::from(failed) / f64::from(total),
-        f64::from(baseline_counts.0 + 1) / f64::from(baseline_counts.1 + 2),
-    );
+    let rate = f64::from(failed) / f64::from(total);
+    let baseline = f64::from(baseline_counts.0 + 1) / f64::from(baseline_counts.1 + 2);
     if rate <= baseline {
         return 1.0;
     }

@@ -30,7 +30,8 @@ impl Target {
             retry.skipped.retain(|spec| !tally.has_run(*spec));
             retry.tried_on.insert(tally.cluster);
         } else if !tally.skipped.is_empty() {
-            let (skipped, tried_on) = (tally.skipped, BTreeSet::from([tally.cluster]));
+            let skipped = tally.skipped;
+            let tried_on = BTreeSet::from([tally.cluster]);
             group.skip_retry = Some(SkipRetry { skipped, tried_on, is_exhausted: false });
         }
         self.suite_node_times.note_result(tally.cluster, group.has_failed, now);
@@ -75,7 +76,9 @@ impl Target {
             group.live_attempts.retain(|live| live.number != id.number && live.cluster.is_some());
             match &attempt.state {
                 AttemptState::Live => {
-                    let (number, process, cluster) = (id.number, attempt.process, Some(cluster));
+                    let number = id.number;
+                    let process = attempt.process;
+                    let cluster = Some(cluster);
                     group.live_attempts.push(LiveAttempt {
                         number,
                         process,

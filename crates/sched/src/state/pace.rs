@@ -57,8 +57,10 @@ impl PaceHistogram {
         let weight = weight.as_secs_f64().max(0.001);
         histogram.add(Sums { actual: weight * prior, expected: weight });
         let total: f64 = histogram.0.values().map(|class| class.expected).sum();
-        let (from, to) = (total * TRIM_FRACTION, total * (1.0 - TRIM_FRACTION));
-        let (mut start, mut actual) = (0.0_f64, 0.0);
+        let from = total * TRIM_FRACTION;
+        let to = total * (1.0 - TRIM_FRACTION);
+        let mut start = 0.0_f64;
+        let mut actual = 0.0;
         for class in histogram.0.values() {
             let end = start + class.expected;
             let overlap = (end.min(to) - start.max(from)).max(0.0);

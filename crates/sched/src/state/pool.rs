@@ -147,8 +147,8 @@ impl GroupPool {
 
     /// Removes a group, and returns the values that were passed to [`Self::insert`].
     pub(super) fn remove(&mut self, id: GroupId) -> Option<(Arc<GroupKind>, Duration, Duration)> {
-        let ((kind, rank, weighted_time), priority) =
-            (self.entries.remove(&id)?, self.priority_of(id));
+        let (kind, rank, weighted_time) = self.entries.remove(&id)?;
+        let priority = self.priority_of(id);
         let batch = self.batches.get_mut(&kind)?;
         batch.ranks.remove(&rank);
         batch.by_priority.remove(&(priority, rank));

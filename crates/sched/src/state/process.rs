@@ -145,7 +145,8 @@ impl Process {
     /// A process that is ordered to start.
     pub(crate) fn new(id: ProcessId, worker: WorkerId, started_at: Moment) -> Self {
         let stage = Stage::Parallel { next: NextGroup::NotRequested, running: Vec::new() };
-        let (mode, progress) = (Mode::Normal, Progress::BeforeSuite);
+        let mode = Mode::Normal;
+        let progress = Progress::BeforeSuite;
         Self {
             id,
             worker,

@@ -199,7 +199,8 @@ impl Run {
         &self,
         session: &Session,
     ) -> impl Iterator<Item = SampledBatch<'_>> {
-        let (target, id) = (&self.targets[&session.target], session.id);
+        let target = &self.targets[&session.target];
+        let id = session.id;
         target
             .sampled_batches(&target.serial_pool)
             .filter(move |(sample, _)| sample.serial_sessions.contains(&id))

@@ -23,7 +23,8 @@ impl UnfinishedSuites {
     pub(crate) fn from_record(record: &RunRecord, target: TargetId) -> Self {
         let sessions_with_attempts: BTreeSet<_> =
             record.attempts().map(|(_, attempt)| attempt.process.session).collect();
-        let (mut clusters, mut completed) = (BTreeSet::new(), BTreeSet::new());
+        let mut clusters = BTreeSet::new();
+        let mut completed = BTreeSet::new();
         for (id, session) in record.sessions.iter().filter(|(_, session)| session.target == target)
         {
             if session.has_completed_suite() {

@@ -34,7 +34,8 @@ impl Run {
             *self.sessions.get(&id.session)?;
         let state = self.targets.get_mut(&target)?;
         let group = state.groups.get_mut(&group)?;
-        let (number, reports) = (group.next_attempt, group.plan.reports);
+        let number = group.next_attempt;
+        let reports = group.plan.reports;
         let attempt = AttemptId { target, group: group.plan.id, number };
         group.next_attempt += 1;
         group.live_attempts.push(LiveAttempt {
@@ -54,7 +55,8 @@ impl Run {
         let Some(plan) = self.group(attempt.target, attempt.group).map(|group| &group.plan) else {
             return;
         };
-        let (expected, limit) = (plan.expected, plan.limit);
+        let expected = plan.expected;
+        let limit = plan.limit;
         let running = RunningAttempt {
             attempt,
             started_at: now,
@@ -132,7 +134,8 @@ impl Run {
         };
         self.detach_attempt(attempt, process, true);
         self.pass_schedule.needs_full_pass = true;
-        let (attempts, now) = (self.limits.attempts, self.now);
+        let attempts = self.limits.attempts;
+        let now = self.now;
         let cluster = self.sessions.get(&process.session).map(|session| session.cluster);
         let target = self.target_mut(attempt.target);
         let is_stopping = target.halt_mode().is_some();
@@ -336,7 +339,8 @@ impl Run {
     /// Adapts a cluster's concurrency limit after a parallel group has finished.
     fn adapt_concurrency(&mut self, session: SessionId, finished: &RunningAttempt) {
         let Some(session) = self.sessions.get(&session) else { return };
-        let (now, processes) = (self.now, session.active_process_count());
+        let now = self.now;
+        let processes = session.active_process_count();
         let group = self.group(finished.attempt.target, finished.attempt.group);
         if group.is_some_and(|group| group.plan.has_limit(BuiltInLimit::Disruptive)) {
             return;

@@ -149,7 +149,8 @@ impl Run {
             prefers_other_cluster(sample) || is_late && !must_run_here(sample)
         });
         let withdrawn = withdrawn.flat_map(|(_, batch)| batch.ids());
-        let (withdrawn, target) = (Vec::from_iter(withdrawn), session.target);
+        let withdrawn = Vec::from_iter(withdrawn);
+        let target = session.target;
         self.pass_schedule.changed |= !withdrawn.is_empty();
         withdrawn
             .into_iter()

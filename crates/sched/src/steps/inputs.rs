@@ -86,7 +86,8 @@ impl Run {
                 }
             }
             Input::ClusterReady { cluster, ready, detail } => {
-                let (now, disruptive_attempt) = (self.now, self.disruptive_attempt(cluster));
+                let now = self.now;
+                let disruptive_attempt = self.disruptive_attempt(cluster);
                 if let Some(cluster) = self.clusters.get_mut(&cluster) {
                     if ready || cluster.is_ready() {
                         cluster.disrupted_by = disruptive_attempt.filter(|_| !ready);

@@ -44,10 +44,8 @@ impl Run {
         let Some(cluster) = self.clusters.get_mut(&worker.cluster) else { return false };
         let loads = || cluster.workers.iter().filter_map(|id| self.loads.get(id));
         let capacity = loads().find_map(|load| load.room);
-        let (load_level, bounds) = (
-            LoadLevel::from_loads(loads(), overload_tolerance),
-            ConcurrencyBounds::for_cluster(capacity),
-        );
+        let load_level = LoadLevel::from_loads(loads(), overload_tolerance);
+        let bounds = ConcurrencyBounds::for_cluster(capacity);
         cluster.capacity = capacity;
         let has_changed =
             cluster.auto_bounds.replace(bounds) != Some(bounds) || old_slots != load.processes;

@@ -89,7 +89,8 @@ impl Run {
         self.pass_schedule.due =
             hangs_at.into_iter().chain(self.pass_schedule.due).chain([latest]).min();
         let Some(process) = self.process(id) else { return };
-        let (is_idle, has_prefetched) = (process.is_idle(), process.prefetched_attempt().is_some());
+        let is_idle = process.is_idle();
+        let has_prefetched = process.prefetched_attempt().is_some();
         if let Some(session) = self.sessions.get_mut(&id.session) {
             session.has_prefetched |= has_prefetched;
         }

@@ -53,8 +53,10 @@ impl Run {
         let Some(first_process) = first_process else {
             return;
         };
-        let (process, worker) = (first_process.id, first_process.worker.clone());
-        let (target, cluster) = (session.target, session.cluster);
+        let process = first_process.id;
+        let worker = first_process.worker.clone();
+        let target = session.target;
+        let cluster = session.cluster;
         let is_stopped = first_process.stop_order().is_some();
         // Process 1 may still get parallel groups.
         if !is_stopped && !first_process.is_released() {
@@ -143,7 +145,8 @@ impl Run {
     /// Handles a session without processes: starts a new process 1 for the remaining work, or closes the session.
     fn restart_or_close(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
-        let (target, cluster) = (session.target, session.cluster);
+        let target = session.target;
+        let cluster = session.cluster;
         let share = self.serial_groups_left(session);
         let first_process =
             session.process_numbers.get(&ProcessNumber::FIRST).copied().unwrap_or_default();

@@ -20,11 +20,12 @@ impl Run {
         else {
             return;
         };
-        let (target, cluster) = (session.target, session.cluster);
-        let (secs, gives_up) =
-            (self.now.since(since).as_secs(), is_due(self.before_suite_deadline(session)));
-        let (target_name, cluster_name) =
-            (&self.targets[&target].name, &self.clusters[&cluster].name);
+        let target = session.target;
+        let cluster = session.cluster;
+        let secs = self.now.since(since).as_secs();
+        let gives_up = is_due(self.before_suite_deadline(session));
+        let target_name = &self.targets[&target].name;
+        let cluster_name = &self.clusters[&cluster].name;
         let message = format!(
             "the before-suite of target {target_name} on cluster {cluster_name} has not ended after {secs} s"
         );

@@ -31,7 +31,8 @@ impl Run {
     /// Restores the earlier coordinator's open sessions.
     pub(super) fn take_over(&mut self, takeover: Takeover) {
         let deadline = self.now + takeover.patience;
-        let (unstarted, resumed) = (takeover.queued, takeover.resumed);
+        let unstarted = takeover.queued;
+        let resumed = takeover.resumed;
         self.failover = Some(FailoverState { deadline, unstarted, resumed });
         for ((target, cluster), session) in takeover.served {
             if let Some(cluster) = self.clusters.get_mut(&cluster) {
@@ -47,7 +48,8 @@ impl Run {
     }
 
     fn restore_session(&mut self, id: SessionId, recovered: RecoveredSession) {
-        let (target, cluster) = (recovered.target, recovered.cluster);
+        let target = recovered.target;
+        let cluster = recovered.cluster;
         let state = self.clusters.get_mut(&cluster).filter(|_| self.targets.contains_key(&target));
         let Some(state) = state else { return };
         // Of two sessions on a cluster, the side session is the second.
@@ -201,7 +203,8 @@ impl Run {
         for session in self.sessions.values() {
             if session.processes.values().any(|process| process.worker == *worker) {
                 for fact in &session.facts {
-                    let (worker, fact) = (worker.clone(), fact.clone());
+                    let worker = worker.clone();
+                    let fact = fact.clone();
                     self.outputs.push(Output::SendFact { worker, session: session.id, fact });
                 }
             }
@@ -210,7 +213,8 @@ impl Run {
 
     /// Restores one process from the inventory, and replays its past events. Its exit, if any, is replayed last.
     fn adopt_process(&mut self, listed: ListedProcess) {
-        let (id, now) = (listed.process, self.now);
+        let id = listed.process;
+        let now = self.now;
         let interrupted_by_scheduler =
             listed.stop == Some(StopMode::Interrupt) && self.cancelled.is_none();
         let Some((session, target)) = self.session_and_target_mut(id.session) else { return };

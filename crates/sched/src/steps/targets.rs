@@ -69,7 +69,8 @@ impl Run {
             let cause = self.no_cluster_cause(target);
             let is_disrupted = || target.clusters.iter().any(|cluster| self.is_disrupted(*cluster));
             let has_worker = cause.is_none() && (self.has_worker(id, target) || is_disrupted());
-            let (now, limit) = (self.now, self.limits.no_worker);
+            let now = self.now;
+            let limit = self.limits.no_worker;
             let target = self.target_mut(id);
             if let Some(cause) = cause {
                 // `Drain` only stops new assignments. Running processes are stopped separately, in a way that depends
@@ -87,8 +88,9 @@ impl Run {
 
     /// Why none of a target's clusters can run it any more. `None` if at least one still can.
     fn no_cluster_cause(&self, target: &Target) -> Option<NotRunCause> {
-        let (mut skip_reasons, mut before_suite_reasons, mut other_reasons) =
-            (Vec::new(), Vec::new(), Vec::new());
+        let mut skip_reasons = Vec::new();
+        let mut before_suite_reasons = Vec::new();
+        let mut other_reasons = Vec::new();
         for id in &target.clusters {
             let cluster = self.clusters.get(id)?;
             let describe = |reason: &str| format!("{}: {reason}", cluster.name);

@@ -34,7 +34,8 @@ impl Run {
         if !session.processes.values().all(|process| self.is_on_stopping_worker(process)) {
             return;
         }
-        let (process, worker) = (first.id, first.worker.clone());
+        let process = first.id;
+        let worker = first.worker.clone();
         let (next, order) = if session.processes.values().all(|other| other.worker == worker) {
             (Teardown::Allowed, ProcessOrder::SerialPhase { attempts: Vec::new() })
         } else {

@@ -140,7 +140,8 @@ impl Run {
             if cluster.unready_since.is_some_and(|since| since + limit <= self.now) {
                 cluster.given_up = true;
                 cluster.cleanups.clear();
-                let (name, secs) = (&cluster.name, limit.as_secs());
+                let name = &cluster.name;
+                let secs = limit.as_secs();
                 let reason = format!("{name} could not be used for {secs} s");
                 self.outputs.push(Output::Event(EventKind::ClusterGivenUp { cluster: id, reason }));
             }

@@ -115,9 +115,11 @@ impl Plan {
         // Discard the file's warnings, because `check_for_services` has already shown them.
         let parsed_file = load_source(source, None, PathChecks::NOTHING, &Notices::default())?;
         reject_unfiltered_targets(&parsed_file, false, notices).await?;
-        let (workers, registry) = (plan_workers(&parsed_file, notices)?, registry(&parsed_file)?);
+        let workers = plan_workers(&parsed_file, notices)?;
+        let registry = registry(&parsed_file)?;
         warn_of_custom_suites(&parsed_file, notices);
-        let (mut scheduled_file, mut run_name) = (run_file_content.clone(), parsed_file.run.name);
+        let mut scheduled_file = run_file_content.clone();
+        let mut run_name = parsed_file.run.name;
         if options.file.is_none() {
             // Only the job's copy has the name, so that manual runs of the generated file do not count as nights.
             run_name = "nightly".to_owned();

@@ -76,7 +76,8 @@ pub async fn write_site(
     options: &DeployOptions,
     notices: &Notices,
 ) -> Result<GeneratedSite, Error> {
-    let (site_dir, generated) = (&options.output_dir, options.output_dir.join(GENERATED));
+    let site_dir = &options.output_dir;
+    let generated = options.output_dir.join(GENERATED);
     let is_taken = generated.exists() || site_dir.join(KUSTOMIZATION).exists();
     if site_dir.is_file() || is_taken && !site_dir.join(ENDPOINT_FILE).exists() {
         return Err(Error::input(format!("{} is in use for something else", site_dir.display()))
@@ -252,7 +253,8 @@ fn secrets(
     let tls_secret = |owner: &str, role: Role, name: &str, hosts: &[String]| {
         let Some(files) = certificate(role, name, hosts)? else { return Ok(String::new()) };
         let ca = read_text(&files.authority)?;
-        let (certificate, key) = (read_text(&files.certificate)?, read_text(&files.key)?);
+        let certificate = read_text(&files.certificate)?;
+        let key = read_text(&files.key)?;
         let data = [("ca.crt", &ca), ("tls.crt", &certificate), ("tls.key", &key)];
         let data = data.map(|(name, text)| (name, text.as_bytes()));
         let cluster = (role == Role::Worker).then_some(name);
@@ -271,7 +273,8 @@ fn secrets(
         &[COORDINATOR_HOST.to_owned()],
     )?;
     for worker in &plan.workers {
-        let (name, cluster) = (&worker.name, &worker.cluster.name);
+        let name = &worker.name;
+        let cluster = &worker.cluster.name;
         yaml += &tls_secret(name, Role::Worker, cluster, &[])?;
         let data = [("kubeconfig", &worker.kubeconfig[..])];
         yaml += &secret(&format!("{name}-kubeconfig"), Some(cluster), &data);

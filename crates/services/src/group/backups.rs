@@ -218,7 +218,8 @@ struct Restoring {
 
 impl Restoring {
     async fn start(server: Endpoints) -> Result<Self, Error> {
-        let (url, (steps, requests)) = (server.current_url().to_owned(), mpsc::channel(1));
+        let url = server.current_url().to_owned();
+        let (steps, requests) = mpsc::channel(1);
         match BackupsClient::new(server).restore(requests).await {
             Ok(answers) => Ok(Self { url, steps, answers: answers.into_inner() }),
             Err(status) => Err(Error::from(explain(status))

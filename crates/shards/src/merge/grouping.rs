@@ -41,7 +41,8 @@ pub fn group_into_targets<'a>(
     // If two targets have the same name, append the label values to every target's name. Doing so only for the clashing
     // targets would make a target's name depend on whether its namesake's results are present.
     let with_labels = names.len() < by_target.len();
-    let (mut targets, mut dirs) = (Vec::new(), BTreeSet::new());
+    let mut targets = Vec::new();
+    let mut dirs = BTreeSet::new();
     for ((name, labels), parts) in &by_target {
         let mut target = select_parts(parts.clone(), labels, invocations);
         target.problems.extend(describe_missing_shards(&target, &by_target));

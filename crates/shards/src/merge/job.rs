@@ -85,8 +85,8 @@ impl Job {
         match (&self.record, &self.summary) {
             (Some(record), _) => self.parts_of_shard(job, record),
             (None, Ok(run)) => Vec::from_iter(run.targets.iter().map(|target| {
-                let (shard, mut labels) =
-                    (Shard::from_labels(&target.labels), target.labels.clone());
+                let shard = Shard::from_labels(&target.labels);
+                let mut labels = target.labels.clone();
                 let summary = match labels.remove(SHARD_LABEL) {
                     Some(_) if target.suite.is_some() => Err(PartError::NoRecord),
                     _ => Ok((run, target)),
@@ -175,10 +175,8 @@ impl<'a> Part<'a> {
         if let Some((ours, theirs)) =
             self.suite_digest().zip(other.suite_digest()).filter(|(a, b)| a != b)
         {
-            let (ours, theirs) = (
-                truncate_to_bytes(ours, SHOWN_DIGEST_LENGTH),
-                truncate_to_bytes(theirs, SHOWN_DIGEST_LENGTH),
-            );
+            let ours = truncate_to_bytes(ours, SHOWN_DIGEST_LENGTH);
+            let theirs = truncate_to_bytes(theirs, SHOWN_DIGEST_LENGTH);
             return Some(format!("its suite has the SHA-256 {ours}, not {theirs}"));
         }
         let Some((ours, theirs)) = self.division_record.zip(other.division_record) else {
@@ -202,7 +200,8 @@ impl<'a> Part<'a> {
         {
             return Some(format!("its cluster has the version {version}, not {other_version}"));
         }
-        let (ours, theirs) = (ours.division.selected_texts(), theirs.division.selected_texts());
+        let ours = ours.division.selected_texts();
+        let theirs = theirs.division.selected_texts();
         (ours != theirs)
             .then(|| format!("it selects other specs ({}, not {})", ours.len(), theirs.len()))
     }

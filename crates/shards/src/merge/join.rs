@@ -51,8 +51,11 @@ struct ValidPart<'a> {
 
 /// Joins the reports of a target. `reports` has each part's report, or why it cannot be read.
 pub fn join_reports(target: &MergedTarget<'_>, reports: &[Result<Report, String>]) -> JoinedReport {
-    let (mut problems, mut causes) = (target.problems.clone(), Vec::new());
-    let (mut valid_parts, mut plugin_part, mut verdict) = (Vec::new(), None, Verdict::Passed);
+    let mut problems = target.problems.clone();
+    let mut causes = Vec::new();
+    let mut valid_parts = Vec::new();
+    let mut plugin_part = None;
+    let mut verdict = Verdict::Passed;
     for (index, (part, report)) in target.parts.iter().zip(reports).enumerate() {
         let summary = part.target_summary();
         verdict =

@@ -84,8 +84,8 @@ pub(super) fn validate_report(
         counts_by_text.entry(text).or_default()[0] += 1;
     }
     for spec in specs() {
-        let (text, has_result) =
-            (name_in_division(part, spec), !spec.is_unselected() || spec.num_attempts > 0);
+        let text = name_in_division(part, spec);
+        let has_result = !spec.is_unselected() || spec.num_attempts > 0;
         match counts_by_text.get_mut(text.as_str()) {
             Some([_, reports, results]) => {
                 *reports += 1;

@@ -40,7 +40,8 @@ pub(super) async fn check_urls_with(
 /// The answer for one URL, after all redirects.
 async fn check_url(client: &Client, url: &str) -> Result<UrlAnswer, Error> {
     let response = send_following_redirects(client.head(escaped(url))).await?;
-    let (status, content_type) = (response.status(), header_text(&response, header::CONTENT_TYPE));
+    let status = response.status();
+    let content_type = header_text(&response, header::CONTENT_TYPE);
     Ok(if status.is_client_error() || status.is_server_error() {
         UrlAnswer::Refused { kind: content_type, why: format!("the server says {status}") }
     } else {

@@ -29,7 +29,8 @@ fn results_path(plugin: &str) -> String {
 impl ArchiveSummaries {
     /// Reads an archive, or a directory with its files.
     pub(super) fn read(archive: &Path) -> Result<Self, Error> {
-        let (mut files, mut bytes_left) = (BTreeMap::new(), MAX_BYTES);
+        let mut files = BTreeMap::new();
+        let mut bytes_left = MAX_BYTES;
         let mut keep = |name: &str, content: &mut dyn Read| {
             let too_large =
                 || io::Error::other(format!("expected at most {} MiB of results", MAX_BYTES >> 20));

@@ -53,7 +53,8 @@ pub(super) async fn run_command(
     // The child writes to the same streams, after what this process has printed.
     multibeam_files::output::flush();
     let completion = async {
-        let (mut child, mut text) = (TerminateOnDrop(command.spawn()?), String::new());
+        let mut child = TerminateOnDrop(command.spawn()?);
+        let mut text = String::new();
         if let Some(mut output) = child.0.stdout.take() {
             output.read_to_string(&mut text).await?;
         }

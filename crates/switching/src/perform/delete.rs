@@ -31,7 +31,8 @@ pub(super) async fn delete(
 ) -> Result<bool, Error> {
     let run_link = CurrentRunLink::at_address(scope, notices)?;
     let run = run_link.linked_run();
-    let (started, limit) = (Instant::now(), wait.as_ref().map_or(Duration::MAX, |wait| wait.limit));
+    let started = Instant::now();
+    let limit = wait.as_ref().map_or(Duration::MAX, |wait| wait.limit);
     // Cancel first, because the run is a process of this machine, which must also end if its cluster is gone.
     if let Some(run) = run.as_ref().filter(|run| run.is_in_progress())
         && !echo_and_run(&run.native_command("cancel"), notices).await?
@@ -140,7 +141,8 @@ async fn wait_for_deletion(
     let is_local_run = |run: &str| {
         is_single_path_component(run) && results_dirs.iter().any(|runs| runs.join(run).is_dir())
     };
-    let (started_at, mut last_reported) = (Instant::now(), String::new());
+    let started_at = Instant::now();
+    let mut last_reported = String::new();
     loop {
         let mut terminating =
             ManagedNamespace::list(cluster).await.map_err(|error| cluster_error(&error))?;

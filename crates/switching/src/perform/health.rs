@@ -71,7 +71,8 @@ impl ClusterHealth {
 
 impl Health {
     fn report(&self, title: &str, kind: &str, end: &str) -> String {
-        let (healthy, total) = (self.healthy_nodes, self.total_nodes);
+        let healthy = self.healthy_nodes;
+        let total = self.total_nodes;
         let share =
             healthy.saturating_mul(100).checked_div(total).map(|percent| format!(" ({percent}%)"));
         let mut text = format!("{title} health: {healthy}/{total}{}\n", share.unwrap_or_default());

@@ -57,7 +57,8 @@ impl Host for ThisHost {
             return Ok(vec![PluginFile { name, path: None, text }]);
         }
         let read = |path: PathBuf| {
-            let (name, text) = (path.display().to_string(), read_text(&path)?);
+            let name = path.display().to_string();
+            let text = read_text(&path)?;
             Ok(PluginFile { name, path: resolve_regular_file(&path).map(|_| path), text })
         };
         definition_files(Path::new(source))?.into_iter().map(read).collect()

@@ -80,8 +80,8 @@ pub(super) async fn run_task(
                 .collect();
         }
         ImagesTask::PushFlat(registry) => {
-            let (default_list, file) =
-                (default_repo_list(), cache.join(format!("{}.yaml", registry.replace('/', "_"))));
+            let default_list = default_repo_list();
+            let file = cache.join(format!("{}.yaml", registry.replace('/', "_")));
             let keys = default_list.lines().filter_map(|line| line.split(':').next());
             let list = String::from_iter(keys.map(|key| format!("{key}: {registry}\n")));
             write_file(&file, list.as_bytes())?;

@@ -38,7 +38,8 @@ fn show_plugin(
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
     let tree = || {
-        let (root, name) = (summaries.results(plugin)?, query.node.as_deref());
+        let root = summaries.results(plugin)?;
+        let name = query.node.as_deref();
         let Some(name) = name else { return Ok(root) };
         find(&root, name)
             .cloned()
@@ -77,9 +78,11 @@ fn counts_report(item: &SonobuoyItem) -> String {
     let mut counts = item.counts();
     let total: usize = counts.values().sum();
     let mut take_count = |status| counts.remove(status).unwrap_or(0);
-    let (passed, failed, skipped) =
-        (take_count("passed"), take_count("failed") + take_count("timeout"), take_count("skipped"));
-    let (name, status) = (sanitize_line(&item.name), sanitize_line(&item.status));
+    let passed = take_count("passed");
+    let failed = take_count("failed") + take_count("timeout");
+    let skipped = take_count("skipped");
+    let name = sanitize_line(&item.name);
+    let status = sanitize_line(&item.status);
     let mut text = format!(
         "Plugin: {name}\nStatus: {status}\nTotal: {total}\nPassed: {passed}\nFailed: {failed}\nSkipped: {skipped}\n"
     );

@@ -138,7 +138,8 @@ impl ProgressLines {
     }
 
     fn print(&mut self, status: &Status, out: &mut dyn Write) -> Result<bool, Error> {
-        let (table, time) = (table(status, true), jiff::Zoned::now().strftime("%H:%M:%S"));
+        let table = table(status, true);
+        let time = jiff::Zoned::now().strftime("%H:%M:%S");
         let new = table.lines().filter(|line| self.seen.insert(line.replace(' ', "")));
         print_escaped(out, &String::from_iter(new.map(|line| format!("{time} {line}\n"))))
     }
@@ -191,14 +192,16 @@ impl Progress {
         let counts = target.counts;
         let failures = target.real_failures().map(|failure| failure.name.clone()).collect();
         let completed = counts.passed.saturating_add(counts.done_before);
-        let (total, completed) = (counts.selected() as usize, completed as usize);
+        let total = counts.selected() as usize;
+        let completed = completed as usize;
         let msg = if target.verdict.is_some() { "Test Suite completed" } else { "" };
         let timestamp = jiff::Timestamp::now().to_string();
         Self { name: "e2e", node: JOB_NODE_NAME, timestamp, msg, total, completed, failures }
     }
 
     fn text(&self) -> String {
-        let (passed, failed) = (self.completed, self.failures.len());
+        let passed = self.completed;
+        let failed = self.failures.len();
         let remaining = self.total.saturating_sub(passed + failed);
         format!("Passed:{passed:3}, Failed:{failed:3}, Remaining:{remaining:3}")
     }

@@ -76,12 +76,14 @@ fn repo_list<'a>(definition: &'a Value, name: &str, value: &str) -> Option<&'a s
 
 /// The first key in a definition of `e2e` that only a pod can honour.
 pub(super) fn key_that_needs_pod(definition: &Value) -> Option<&'static str> {
-    let (pod, container) = (&definition["podSpec"], &definition["spec"]);
+    let pod = &definition["podSpec"];
+    let container = &definition["spec"];
     let has_items = |list: &Value| !json_items(list).is_empty();
     let is_usual_mount =
         |mount: &Value| [RESULTS_MOUNT, "sonobuoy-e2e-vol"].contains(&json_str(&mount["name"]));
     let refers_to_pod = |variable: &Value| {
-        let (name, value) = (json_str(&variable["name"]), json_str(&variable["value"]));
+        let name = json_str(&variable["name"]);
+        let value = json_str(&variable["value"]);
         let names_file = value.contains(&format!("{CONFIG_DIR}/"))
             && repo_list(definition, name, value).is_none();
         names_file
@@ -138,7 +140,8 @@ pub(super) fn read_e2e(
         .iter()
         .filter(|variable| variable["valueFrom"].is_null())
     {
-        let (name, value) = (json_str(&variable["name"]), json_str(&variable["value"]));
+        let name = json_str(&variable["name"]);
+        let value = json_str(&variable["value"]);
         if let Some(list) = repo_list(definition, name, value) {
             e2e.set_env(name, host.write_lasting(list)?.to_string_lossy());
         } else if !is_set_by_sonobuoy(name) {

@@ -23,7 +23,8 @@ impl Config {
     pub(super) fn read(text: &str, flags: &mut Flags) -> Result<Self, Error> {
         let mut settings: Map<String, Value> = serde_json::from_str(text)
             .map_err(|error| Error::input("expected an object in JSON").caused_by(error))?;
-        let (mut config, usual) = (Self::default(), Self::default().to_document("sonobuoy", None));
+        let mut config = Self::default();
+        let usual = Self::default().to_document("sonobuoy", None);
         let mut default_to = |flag, value: Value| {
             flags.default_to(
                 flag,

@@ -90,7 +90,8 @@ impl E2eSettings {
             let text = self.take_env(name).unwrap_or_default();
             Vec::from_iter(text.split(&separator).filter(|arg| !arg.is_empty()).map(str::to_owned))
         };
-        let (ginkgo_args, suite_args) = (split("E2E_EXTRA_GINKGO_ARGS"), split(EXTRA_ARGS));
+        let ginkgo_args = split("E2E_EXTRA_GINKGO_ARGS");
+        let suite_args = split(EXTRA_ARGS);
         let ginkgo_args =
             join_flag_values([std::mem::take(&mut self.ginkgo_args), ginkgo_args].concat());
         let suite_args =

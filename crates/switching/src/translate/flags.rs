@@ -27,7 +27,8 @@ pub(super) struct Flags {
 
 impl Flags {
     pub(super) fn parse(args: &[String], syntax: &Syntax) -> Result<Self, Error> {
-        let (mut flags, mut args) = (Self::default(), args.iter());
+        let mut flags = Self::default();
+        let mut args = args.iter();
         let implied_value = |name: &str| {
             syntax.switches.iter().find(|(switch, _)| *switch == name).map(|(_, value)| *value)
         };

@@ -107,12 +107,11 @@ fn parse_action(flags: &mut Flags, scope: &CurrentRunScope) -> Result<Action, Er
     {
         return Err(Error::input(format!("expected either --{first} or --{second}")));
     }
-    let (is_help, is_version) = (flags.take_bool("help")?, flags.take_bool("version")?);
-    let (cleanup, list_images, resume) = (
-        flags.take_bool("cleanup")?,
-        flags.take_bool("list-images")?,
-        flags.take_bool("continue")?,
-    );
+    let is_help = flags.take_bool("help")?;
+    let is_version = flags.take_bool("version")?;
+    let cleanup = flags.take_bool("cleanup")?;
+    let list_images = flags.take_bool("list-images")?;
+    let resume = flags.take_bool("continue")?;
     let output_dir = Some(flags.take_value("output-dir").unwrap_or_else(|| ".".to_owned()).into());
     let wait = WaitOptions { limit: Duration::MAX, is_silent: false, output_dir };
     let e2e = parse_e2e_settings(flags)?;

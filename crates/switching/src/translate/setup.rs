@@ -124,10 +124,8 @@ impl Setup {
             });
             found.last().map(|plugin| plugin.definition.to_document())
         };
-        let (suite, journals) = (
-            take_built_in(E2E, |_| true),
-            take_built_in(SYSTEMD_LOGS, built_in::collects_journals),
-        );
+        let suite = take_built_in(E2E, |_| true);
+        let journals = take_built_in(SYSTEMD_LOGS, built_in::collects_journals);
         let mut setup = Self {
             e2e: suite.as_ref().map_or(Ok(E2eSettings::new(mode)), |suite| {
                 built_in::read_e2e(suite, mode, host)
@@ -149,8 +147,8 @@ impl Setup {
     }
 
     fn take_images(&mut self, flags: &mut Flags) -> Result<(), Error> {
-        let (mut suite, mut journals) =
-            (flags.take_value("kube-conformance-image"), flags.take_value("systemd-logs-image"));
+        let mut suite = flags.take_value("kube-conformance-image");
+        let mut journals = flags.take_value("systemd-logs-image");
         for value in flags.take_values("plugin-image") {
             match value.split_once(':') {
                 Some((E2E, image)) => suite = Some(image.to_owned()),

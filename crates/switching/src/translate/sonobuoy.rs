@@ -213,7 +213,9 @@ fn take_scope(flags: &mut Flags) -> CurrentRunScope {
 /// are not parsed, because an unknown flag may or may not take a value.
 fn scope_of_run(args: &[String]) -> Option<CurrentRunScope> {
     const SCOPE_FLAGS: [&str; 4] = ["--kubeconfig", "--context", "--namespace", "-n"];
-    let (mut scope_args, mut command, mut args) = (Vec::new(), None, args.iter());
+    let mut scope_args = Vec::new();
+    let mut command = None;
+    let mut args = args.iter();
     while let Some(arg) = args.next() {
         if SCOPE_FLAGS.contains(&arg.as_str()) {
             scope_args.extend([arg.clone(), args.next()?.clone()]);
@@ -249,7 +251,8 @@ fn translate_other_command(flags: &mut Flags, positional: &[&str]) -> Result<Act
         ["retrieve"] | ["retrieve", _] => {
             flags.take_without_effect(&["retrieve-path"]);
             let directory = positional.get(1).copied().unwrap_or_default().into();
-            let (filename, extract) = (flags.take_value("filename"), flags.take_bool("extract")?);
+            let filename = flags.take_value("filename");
+            let extract = flags.take_bool("extract")?;
             Action::Retrieve { directory, filename, extract }
         }
         ["results", archive] => translate_results(flags, archive)?,
@@ -281,13 +284,15 @@ fn translate_results(flags: &mut Flags, archive: &str) -> Result<Action, Error> 
         // As in Sonobuoy, an unknown mode falls back to the report.
         _ => ResultsMode::Report,
     };
-    let (plugin, node) = (flags.take_value("plugin"), flags.take_value("node"));
+    let plugin = flags.take_value("plugin");
+    let node = flags.take_value("node");
     let skip_prefix = flags.take_bool("skip-prefix")?;
     Ok(Action::Results(ResultsQuery { archive: archive.into(), plugin, mode, node, skip_prefix }))
 }
 
 fn translate_images(flags: &mut Flags, task: &str) -> Result<Action, Error> {
-    let (release, dry_run) = (take_release(flags)?, flags.take_bool("dry-run")?);
+    let release = take_release(flags)?;
+    let dry_run = flags.take_bool("dry-run")?;
     let plugins = flags.take_values("plugin");
     let plugins = Vec::from_iter(plugins.iter().flat_map(|list| list.split(',')));
     if let Some(other) = plugins.iter().find(|name| !["e2e", "systemd-logs"].contains(name)) {
@@ -302,7 +307,8 @@ fn translate_images(flags: &mut Flags, task: &str) -> Result<Action, Error> {
     flags.reject_if_present("plugin-env", "these are the images with their usual names")?;
     let task = match task {
         "push" => {
-            let (list, repo) = (flags.take_value("e2e-repo-config"), flags.take_value("e2e-repo"));
+            let list = flags.take_value("e2e-repo-config");
+            let repo = flags.take_value("e2e-repo");
             match (flags.take_value("custom-registry"), list, repo) {
                 (_, Some(_), Some(_)) => {
                     return Err(Error::input("expected either --e2e-repo-config or --e2e-repo"));

@@ -104,7 +104,8 @@ impl LogTail {
         at: RunAt<'_>,
         urls: &PageUrls,
     ) -> LiveDocument {
-        let (running, newest) = (self.running_cards(summary, at), self.newest_card());
+        let running = self.running_cards(summary, at);
+        let newest = self.newest_card();
         let specs = html! {
             p.muted {
                 @match self.earlier_count + usize::from(newest.is_some()) {

@@ -275,7 +275,8 @@ impl ClusterConnection {
 
     /// Checks readiness in a separate task, so that an exec plugin keeps running if the caller stops waiting.
     async fn check_in_background(&self) -> Readiness {
-        let (cluster, deadline) = (self.cluster.clone(), self.readiness_config.deadline);
+        let cluster = self.cluster.clone();
+        let deadline = self.readiness_config.deadline;
         let (sender, answer) = oneshot::channel();
         {
             let mut checks = self.readiness_checks.lock().unwrap_or_else(PoisonError::into_inner);

@@ -33,7 +33,8 @@ pub(super) async fn merge_process_profile(
     let profile = target.directory.join(profile);
     let mut process_profile = profile.clone().into_os_string();
     process_profile.push(profile_suffix(run, process));
-    let (process_profile, run) = (PathBuf::from(process_profile), run.clone());
+    let process_profile = PathBuf::from(process_profile);
+    let run = run.clone();
     let work = move || {
         if process_profile.exists()
             && let Err(error) = merge_into(&process_profile, &profile, &run)

@@ -99,8 +99,8 @@ impl ClusterObserver {
             notices: NoticeSender::new(worker_state.coordinator.clone(), run.clone(), target_id),
             uploader: worker_state.uploader.clone(),
         });
-        let (running, mut background_tasks) =
-            (watch::Sender::new(RunningSpec::default()), JoinSet::new());
+        let running = watch::Sender::new(RunningSpec::default());
+        let mut background_tasks = JoinSet::new();
         background_tasks.spawn_boxed(wait_notes::warn_of_watch_errors(Arc::clone(&context)));
         background_tasks
             .spawn_boxed(wait_notes::report_waits(Arc::clone(&context), running.subscribe()));
@@ -135,7 +135,8 @@ impl ClusterObserver {
         if header.run_time == 0 && !header.state.is_failure() {
             return None;
         }
-        let (context, now) = (Arc::clone(&self.context), now());
+        let context = Arc::clone(&self.context);
+        let now = now();
         let next = RunningSpec {
             attempt: self.running.borrow().attempt,
             started_at: now,
@@ -149,10 +150,8 @@ impl ClusterObserver {
         }
         // The list may include the previous spec's namespace, if its watch event arrived late. So prefer the namespaces
         // that the report mentions: Kubernetes' suite logs the namespaces of each spec.
-        let (namespaces, text) = (
-            store.namespaces_of(&context.process_mark, finished_spec.started_at),
-            String::from_utf8_lossy(raw),
-        );
+        let namespaces = store.namespaces_of(&context.process_mark, finished_spec.started_at);
+        let text = String::from_utf8_lossy(raw);
         let mentioned: Vec<String> =
             namespaces.iter().filter(|name| text.contains(*name)).cloned().collect();
         let snapshot =

@@ -58,7 +58,9 @@ impl FileUploader {
     ) -> Result<(), Status> {
         let file = Some(TargetFile { path: path.to_owned(), data });
         let request = PutFileRequest { run: run.0.clone(), target: target.0, file };
-        let (started_at, mut failures, mut client) = (Instant::now(), 0, self.client.clone());
+        let started_at = Instant::now();
+        let mut failures = 0;
+        let mut client = self.client.clone();
         loop {
             let result = timeout(UPLOAD_DEADLINE, client.put(request.clone())).await;
             match result.unwrap_or_else(|_| Err(Status::deadline_exceeded("it took too long"))) {
@@ -80,9 +82,11 @@ impl FileUploader {
         source: &Path,
         subdirectory: &str,
     ) -> Result<(), OmittedFiles> {
-        let (mut omitted, mut has_given_up) = (None::<OmittedFiles>, false);
+        let mut omitted = None::<OmittedFiles>;
+        let mut has_given_up = false;
         for name in files_below(source) {
-            let (file, path) = (source.join(&name), format!("{subdirectory}/{}", name.display()));
+            let file = source.join(&name);
+            let path = format!("{subdirectory}/{}", name.display());
             let upload = async {
                 if has_given_up {
                     return Err(Status::unavailable(""));

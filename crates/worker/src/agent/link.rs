@@ -96,7 +96,8 @@ impl CoordinatorLink {
         let client = CoordinatorClient::new(coordinators.clone())
             .max_decoding_message_size(limit)
             .max_encoding_message_size(limit);
-        let (outbox, inbox) = (Outbox::default(), Inbox::default());
+        let outbox = Outbox::default();
+        let inbox = Inbox::default();
         let epoch = None;
         Self {
             coordinators,
@@ -132,7 +133,8 @@ impl CoordinatorLink {
         if let Some(aggregators) = &self.aggregators {
             aggregators.first_check().await;
         }
-        let (mut pause, mut refusals) = (RECONNECT_PAUSES.0, Refusals::default());
+        let mut pause = RECONNECT_PAUSES.0;
+        let mut refusals = Refusals::default();
         let started_at = Instant::now();
         let mut disconnected_at = started_at;
         loop {
@@ -169,7 +171,8 @@ impl CoordinatorLink {
             if status.metadata().contains_key(multibeam_proto::STANDBY_METADATA_KEY) {
                 pause = pause.min(STANDBY_PAUSE);
             }
-            let (code, message) = (status.code(), status.message());
+            let code = status.code();
+            let message = status.message();
             // This is normal at first, because services may start in any order.
             if self.epoch.is_none() && started_at.elapsed() < STARTUP_GRACE {
                 tracing::info!(url, ?code, message, "no coordinator yet, trying again");

@@ -59,7 +59,8 @@ impl NoticeSender {
             remark_json: serde_json::to_vec(remark).unwrap_or_default().into(),
         };
         let sent = retry(Backoff::SERVICE, || {
-            let (mut client, request) = (self.client.clone(), request.clone());
+            let mut client = self.client.clone();
+            let request = request.clone();
             async move { client.tell(request).await }
         });
         if !matches!(tokio::time::timeout(SEND_TIMEOUT, sent).await, Ok(Ok(_))) {

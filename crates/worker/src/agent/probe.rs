@@ -229,7 +229,8 @@ impl ProbeScheduler {
             return false;
         };
         self.is_required = trigger == ProbeTrigger::AtStart && job.mode() == Mode::Require;
-        let (job, control) = (Arc::clone(&job), self.control.clone());
+        let job = Arc::clone(&job);
+        let control = self.control.clone();
         // A small cluster has capacity for only one probe, so a probe after the specs first waits for the earlier
         // probes.
         let earlier =

@@ -163,7 +163,8 @@ pub(super) async fn start_and_supervise(
 }
 
 pub(super) async fn send_event(context: &ProcessContext, event: ProcessEvent) {
-    let (run, process) = (context.run.clone(), context.process);
+    let run = context.run.clone();
+    let process = context.process;
     // Sending fails only if the worker is shutting down.
     let _ = context.events.send(WorkerMessage::Process { run, process, news: event }).await;
 }

@@ -106,7 +106,8 @@ impl ProcessSupervisor {
         let ProcessContext { target, run, process, directory, uploader, start_order, .. } =
             &self.context;
         coverage_profiles::merge_process_profile(target, run, *process).await;
-        let (reports, args) = (directory.join(REPORTS_DIR), &target.suite.args);
+        let reports = directory.join(REPORTS_DIR);
+        let args = &target.suite.args;
         // Delete the suite's own JSON and JUnit reports: they cover only the specs that this process knows of. The
         // reports for the whole run are generated from the ledger.
         let junit =

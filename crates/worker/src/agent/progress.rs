@@ -65,11 +65,12 @@ impl ProgressResponder {
         (target, requests): (TargetId, &SharedProgressRequests),
     ) -> Self {
         let client = shared.progress_client.clone();
-        let (run, target) = (run.0.clone(), target.0);
+        let run = run.0.clone();
+        let target = target.0;
         let mut slot = requests.0.lock().unwrap_or_else(PoisonError::into_inner);
         let stream = slot.upgrade().unwrap_or_else(|| {
-            let (processes, mut task) =
-                (broadcast::Sender::new(MAX_QUEUED_REQUESTS), JoinSet::new());
+            let processes = broadcast::Sender::new(MAX_QUEUED_REQUESTS);
+            let mut task = JoinSet::new();
             let request = ListenRequest { run: run.clone(), target };
             task.spawn_boxed(listen(client.clone(), request, processes.clone()));
             Arc::new(RequestStream { processes, _task: task })

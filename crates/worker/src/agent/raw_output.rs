@@ -109,10 +109,11 @@ fn redact_reports(
     originals: &Path,
     destination: &Path,
 ) -> Result<(), OutputCut> {
-    let (mut omitted, mut bytes) = (Vec::new(), 0);
+    let mut omitted = Vec::new();
+    let mut bytes = 0;
     for path in files_below(originals) {
-        let (original, name) =
-            (originals.join(&path), cleaner.redact_file_name(&path.to_string_lossy()));
+        let original = originals.join(&path);
+        let name = cleaner.redact_file_name(&path.to_string_lossy());
         if let Err(reason) = redact_file(cleaner, &original, destination, &name) {
             omitted.push(format!("{name} ({reason})"));
             bytes += fs::metadata(&original).map_or(0, |metadata| metadata.len());

@@ -331,7 +331,8 @@ impl ActiveRuns {
         self.worker_state.cluster_holds.register_run(&order.run);
         let worker_state = Arc::clone(&self.worker_state);
         let task = async move {
-            let (run, target) = (order.run.clone(), order.target);
+            let run = order.run.clone();
+            let target = order.target;
             let result = worker_state.prepare(&order).await.map(|(prepared_target, summary)| {
                 worker_state.targets().insert((run.clone(), target), Arc::new(prepared_target));
                 summary
@@ -408,7 +409,8 @@ impl ActiveRuns {
         self.worker_state.targets().retain(|(run_id, _), _| run_id != run);
         self.worker_state.end_reports.forget_run(run);
         self.worker_state.cluster_holds.unregister_run(run);
-        let (worker_state, run) = (Arc::clone(&self.worker_state), run.clone());
+        let worker_state = Arc::clone(&self.worker_state);
+        let run = run.clone();
         // An API server that does not answer must not delay the worker's heartbeats.
         self.lock_releases
             .spawn_boxed(async move { worker_state.cluster_holds.release(&run).await });

@@ -96,7 +96,8 @@ impl PreparedTarget {
     /// How long a spec may take; `None` if it has no limit.
     pub(super) fn timeout_for(&self, spec: &ExpectedSpec) -> Option<Duration> {
         let index = SpecIndex(spec.spec.0);
-        let (text, labels) = (self.catalog.full_text(index), &self.catalog.spec(index).labels);
+        let text = self.catalog.full_text(index);
+        let labels = &self.catalog.spec(index).labels;
         let mut timeouts = self.limits.spec_timeouts.iter();
         timeouts.find(|timeout| timeout.applies(&text, labels)).map(|timeout| timeout.limit)
     }

@@ -283,7 +283,8 @@ impl WorkerState {
         cluster: &ClusterConnection,
         order: &Prepare,
     ) -> Result<(), PrepareError> {
-        let (run, config) = (&order.run, &self.config);
+        let run = &order.run;
+        let config = &self.config;
         let directory = run_directory(&config.data, run);
         let worker = self.lasting_name();
         let lock_settings = LockSettings::default();
@@ -322,7 +323,8 @@ impl WorkerState {
         let Some(dead) = orphans().remove(&run) else { return };
         let mut removed = self.delete_leftovers(&run, dead.clone(), false).await;
         for process in dead {
-            let (run, removed) = (run.clone(), std::mem::take(&mut removed));
+            let run = run.clone();
+            let removed = std::mem::take(&mut removed);
             let _ = self.events.send(WorkerMessage::CleanedUp { run, process, removed }).await;
         }
     }
@@ -333,7 +335,8 @@ impl WorkerState {
         target: TargetId,
         prepared_target: &PreparedTarget,
     ) -> Result<(), tonic::Status> {
-        let (run, digest) = (run.0.clone(), prepared_target.catalog_digest.clone());
+        let run = run.0.clone();
+        let digest = prepared_target.catalog_digest.clone();
         let chunks = multibeam_proto::chunks(prepared_target.catalog_upload.clone());
         let requests = chunks.map(move |data| UploadCatalogRequest {
             run: run.clone(),

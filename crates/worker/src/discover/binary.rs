@@ -234,7 +234,8 @@ async fn search_file<const N: usize>(
 
 fn find_strings<const N: usize>(mut file: File, needles: [&str; N]) -> io::Result<[bool; N]> {
     let overlap = needles.iter().map(|needle| needle.len()).max().unwrap_or(0);
-    let (mut window, mut is_present) = (Vec::new(), [false; N]);
+    let mut window = Vec::new();
+    let mut is_present = [false; N];
     while (&mut file).take(1 << 20).read_to_end(&mut window)? > 0 {
         for (is_present, needle) in is_present.iter_mut().zip(needles) {
             *is_present = *is_present || memchr::memmem::find(&window, needle.as_bytes()).is_some();

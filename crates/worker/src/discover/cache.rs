@@ -273,7 +273,8 @@ impl DiscoveryCache {
 
     /// Evicts the least recently used discoveries.
     fn prune(&self, now: SystemTime) -> io::Result<()> {
-        let (mut entries, mut seeds) = (Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut seeds = Vec::new();
         for file in fs::read_dir(&self.directory)? {
             let path = file?.path();
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();

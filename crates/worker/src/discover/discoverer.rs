@@ -101,7 +101,8 @@ impl<'a> Discoverer<'a> {
         exit: Exit,
         text: &str,
     ) -> DiscoverError {
-        let (suite, output) = (self.suite_path(), Output::new(text));
+        let suite = self.suite_path();
+        let output = Output::new(text);
         match failure {
             ListingFailure::Failed => DiscoverError::DryRunFailed { suite, exit, output },
             ListingFailure::Version1 => DiscoverError::GinkgoV1 { suite },

@@ -130,7 +130,8 @@ fn expect_same_order(first: &ProbeOutcome, second: &ProbeOutcome) -> Result<(), 
         let groups = probe.parallel.iter().chain([&probe.serial]);
         groups.map(|group| group.iter().map(|listed| listed.header.key()).collect()).collect()
     };
-    let (first, second) = (keys(first), keys(second));
+    let first = keys(first);
+    let second = keys(second);
     if first == second {
         return Ok(());
     }

@@ -107,7 +107,9 @@ impl ProbeSession {
     /// Answers the process's requests until it exits. If the process ignores an interrupt, the probe fails with
     /// `NotQuiet`, which means that the specs cannot be listed without running Ginkgo nodes.
     async fn run(mut self, mut probe: Probe) -> Result<ProbeRun, MessageError> {
-        let (mut contacted_server, mut ginkgo, mut failure) = (false, None, None);
+        let mut contacted_server = false;
+        let mut ginkgo = None;
+        let mut failure = None;
         let exit = loop {
             let deadline = self.held.as_ref().map(|(_, deadline)| *deadline);
             let overdue = sleep_until(deadline.unwrap_or_else(Instant::now));

@@ -184,11 +184,13 @@ fn align_spec_names(first: &ProbeOutcome, later: &mut ProbeOutcome) {
     let keys = |probe: &ProbeOutcome| -> BTreeSet<SpecKey> {
         probe.specs().map(|listed| listed.header.key()).collect()
     };
-    let (first_keys, later_keys) = (keys(first), keys(later));
+    let first_keys = keys(first);
+    let later_keys = keys(later);
     let unmatched = first.specs().map(|listed| (&listed.header, listed.header.key()));
     let mut unmatched = Vec::from_iter(unmatched.filter(|(_, key)| !later_keys.contains(key)));
     for listed in later.parallel.iter_mut().flatten().chain(&mut later.serial) {
-        let (header, key) = (&listed.header, listed.header.key());
+        let header = &listed.header;
+        let key = listed.header.key();
         let same_location = (0..unmatched.len()).filter(|&index| {
             unmatched[index].1.location == key.location
                 && unmatched[index].0.container_hierarchy_locations

@@ -39,7 +39,8 @@ impl SpecDescriptions {
         let listed =
             dry_run.as_ref().and_then(|dry_run| dry_run.specs.get(expected.spec.0 as usize));
         let description = listed.map(|listed| listed.raw.clone()).unwrap_or_else(|| {
-            let (text, location) = (&expected.key.text, &expected.key.location);
+            let text = &expected.key.text;
+            let location = &expected.key.location;
             let bare =
                 json!({"LeafNodeType": "It", "LeafNodeText": text, "LeafNodeLocation": location});
             bare.to_string().into()

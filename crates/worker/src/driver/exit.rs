@@ -120,7 +120,8 @@ impl Driver {
         out: &mut Vec<Output>,
     ) {
         let Some(running) = self.running_group() else { return };
-        let (attempt, first_spec) = (running.attempt, running.spec().map(|first| first.spec));
+        let attempt = running.attempt;
+        let first_spec = running.spec().map(|first| first.spec);
         let remaining_specs = Vec::from_iter(
             (running.reported_count as u32..).zip(running.unreported.iter().cloned()),
         );

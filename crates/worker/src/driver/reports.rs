@@ -154,7 +154,8 @@ impl Driver {
         spec: &SpecHeader,
         out: &mut Vec<Output>,
     ) {
-        let (process, message) = (self.process, spec.failure_message().unwrap_or_default());
+        let process = self.process;
+        let message = spec.failure_message().unwrap_or_default();
         let failed = FailedProcess {
             reason: format!(
                 "suite process {process} failed in a reporting node of {}: {message}",

@@ -80,7 +80,8 @@ impl SuiteMap {
         if config.randomize_all_specs != self.randomize_all {
             return Err(Mismatch::RandomizeAll(config.randomize_all_specs));
         }
-        let (total, stats) = (self.specs().count(), suite.pre_run_stats);
+        let total = self.specs().count();
+        let stats = suite.pre_run_stats;
         if stats.total_specs as usize != total {
             return Err(Mismatch::Total { found: stats.total_specs, total });
         }

@@ -8,7 +8,8 @@ use super::cgroup::{MemoryCgroup, cgroup_ancestors, read_number, table_value};
 /// The available bytes, from `proc` and `sys` below `root`. `None` if they cannot be determined.
 pub(super) fn available_bytes(root: &Path) -> Option<u64> {
     let text = |path| fs::read_to_string(root.join(path)).unwrap_or_default();
-    let (membership, mount) = (text("proc/self/cgroup"), root.join("sys/fs/cgroup"));
+    let membership = text("proc/self/cgroup");
+    let mount = root.join("sys/fs/cgroup");
     let host = table_value(&text("proc/meminfo"), "MemAvailable:").map(|kib| kib << 10);
     let v1 = cgroup_ancestors(&membership, "memory", &mount.join("memory"))
         .into_iter()

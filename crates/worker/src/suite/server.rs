@@ -256,7 +256,8 @@ impl RequestHandler {
         let Some((process, path)) = self.route(request.uri().path()) else {
             return empty_response(StatusCode::NOT_FOUND);
         };
-        let (path, method) = (path.to_owned(), request.method().clone());
+        let path = path.to_owned();
+        let method = request.method().clone();
         let answer = match self.read_body(&path, request.into_body()).await {
             Ok(Some(body)) => self.handle_message(process, method.as_str(), &path, body).await,
             // The process has disconnected.

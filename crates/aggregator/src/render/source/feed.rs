@@ -35,7 +35,8 @@ pub enum ReportFeedItem<'a> {
 impl SpecReportFeed {
     /// The feed of a target.
     pub fn new(ledger: &LedgerHandle, run: RunId, target: TargetId) -> Self {
-        let (mut applied, sent) = (ledger.watch_applied_index(), BTreeSet::new());
+        let mut applied = ledger.watch_applied_index();
+        let sent = BTreeSet::new();
         applied.mark_changed();
         Self { ledger: ledger.clone(), applied_index: applied, run, target, groups: None, sent }
     }

@@ -16,9 +16,11 @@ use crate::notices::stderr_notices;
 use crate::terminal::print_line;
 
 pub(super) async fn save(location: &GroupLocation, file: &Path) -> Result<Exit, CliError> {
-    let (group, notices) = (group_at(location, Role::Aggregator).await?, stderr_notices());
+    let group = group_at(location, Role::Aggregator).await?;
+    let notices = stderr_notices();
     let saved = write_file(file, async |out| Ok(group.back_up(out, &notices).await?)).await?;
-    let (runs, size) = (count(saved.runs as usize, "run"), format_byte_size(saved.bytes));
+    let runs = count(saved.runs as usize, "run");
+    let size = format_byte_size(saved.bytes);
     print_line(format_args!("{runs}, {size}, written to {}", file.display()))?;
     if saved.is_stale {
         let hint = "the backup is what one member has, and may lack the newest results";
@@ -28,7 +30,8 @@ pub(super) async fn save(location: &GroupLocation, file: &Path) -> Result<Exit, 
 }
 
 pub(super) async fn restore(location: &GroupLocation, file: &Path) -> Result<Exit, CliError> {
-    let (group, notices) = (group_at(location, Role::Aggregator).await?, stderr_notices());
+    let group = group_at(location, Role::Aggregator).await?;
+    let notices = stderr_notices();
     let ledger = group.restore(&mut open_file(file)?, &notices).await?;
     print_line(format_args!("{} restored", count(ledger.runs as usize, "run")))?;
     for run in ledger.unfinished {

@@ -59,8 +59,8 @@ pub(super) fn run(args: &AddArgs, store_path: &Path) -> Result<Exit, CliError> {
     if let Some(release) = imported.release {
         note_if_outdated(release, &store)?;
     }
-    let (quoted_run, run_argument) =
-        (shell::quote_word(&log.run), shell::quote_positional(&log.run));
+    let quoted_run = shell::quote_word(&log.run);
+    let run_argument = shell::quote_positional(&log.run);
     if let (Some(logged_release), Some(release)) = (imported.other_release, imported.release) {
         warn(with_hint(
             format!(
@@ -119,7 +119,8 @@ fn add_from_webhook(
     store: &mut Store,
     log: &mut AuditLogSet,
 ) -> Result<ImportSummary, CliError> {
-    let (mut totals, mut buffer) = (ImportSummary::default(), String::new());
+    let mut totals = ImportSummary::default();
+    let mut buffer = String::new();
     let mut import_lines = |lines: &str, is_last: bool| {
         buffer += lines;
         if buffer.is_empty() {

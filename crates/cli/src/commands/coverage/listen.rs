@@ -20,7 +20,9 @@ pub(super) fn receive_audit_events(
     args: &WebhookArgs,
     mut on_events: impl FnMut(&str) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
-    let (ca, cert, key) = (args.ca.clone(), args.cert.clone(), args.key.clone());
+    let ca = args.ca.clone();
+    let cert = args.cert.clone();
+    let key = args.key.clone();
     let security = load_security(&Tls { plaintext: ca.is_none(), ca, cert, key })?;
     let result = block_on(async {
         let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;

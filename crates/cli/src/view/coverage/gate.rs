@@ -49,7 +49,8 @@ pub(crate) fn gate_junit(gate: &GateResult<'_>) -> String {
         } else {
             (Outcome::Skipped, "it needs a conformance test later", String::new())
         };
-        let (classname, name) = (gate.release.to_string(), entry.operation.clone());
+        let classname = gate.release.to_string();
+        let name = entry.operation.clone();
         Case { classname, name, seconds: None, outcome, message: message.to_owned(), text }
     };
     let cases = gate.new_operations.iter().map(case).collect();

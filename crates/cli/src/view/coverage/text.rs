@@ -205,7 +205,8 @@ pub(crate) fn runs_table(runs: &[Run], style: Style) -> String {
     let mut table = Table::new(["run", "release", "requests", "from", "to"]);
     for run in runs {
         let minute = |time: &str| time.chars().take("2026-12-18T17:39".len()).collect();
-        let (release, requests) = (run.release.to_string(), run.requests.to_string());
+        let release = run.release.to_string();
+        let requests = run.requests.to_string();
         table.row([run.name.clone(), release, requests, minute(&run.begins), minute(&run.ends)]);
     }
     paint_table(&table, style)

@@ -16,7 +16,8 @@ use crate::terminal::{count, short_duration};
 /// Renders the report. If a target's spec durations are mostly guesses, its estimate, the timeline, and the critical
 /// path are omitted.
 pub(crate) fn render_report(plan: &PlanView<'_>) -> String {
-    let (mut estimated, mut guessed) = (Vec::new(), Vec::new());
+    let mut estimated = Vec::new();
+    let mut guessed = Vec::new();
     for ((id, scenario), target) in plan.scenario.targets().zip(&plan.forecast.targets) {
         let list = if plan.guessed_targets.contains(&id) { &mut guessed } else { &mut estimated };
         list.push((scenario, target));

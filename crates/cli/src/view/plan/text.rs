@@ -167,7 +167,8 @@ fn cell(row: &ProcessRow<'_>, from: f64, step: f64) -> char {
     let busy_fraction = |serial: bool| -> f64 {
         let bars = row.bars.iter().filter(|bar| bar.serial == serial);
         let overlaps = bars.map(|bar| {
-            let (start, end) = (bar.from.as_secs_f64(), bar.to.as_secs_f64());
+            let start = bar.from.as_secs_f64();
+            let end = bar.to.as_secs_f64();
             (end.min(from + step) - start.max(from)).max(0.0)
         });
         overlaps.sum::<f64>() / step.max(f64::MIN_POSITIVE)

@@ -198,7 +198,8 @@ impl<'a> JsonWriter<'a> {
             return self.write_raw(bytes).map(|()| self.chunk.push(b'"'));
         }
         for part in bytes.utf8_chunks() {
-            let (text, mut written) = (part.valid(), 0);
+            let text = part.valid();
+            let mut written = 0;
             for (index, character) in text.char_indices() {
                 let letter = match character {
                     '"' | '\\' => character,

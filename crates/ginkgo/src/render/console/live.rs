@@ -95,7 +95,8 @@ impl Console {
     /// Drains the buffered output. All of it goes through `escape`, except for Ginkgo's own GitHub workflow commands.
     pub fn take_output(&mut self, escape: impl Fn(&str) -> Cow<'_, str>) -> String {
         let (bytes, commands) = self.out.take_output();
-        let (mut text, mut copied) = (String::new(), 0);
+        let mut text = String::new();
+        let mut copied = 0;
         for command in commands.into_iter().chain(std::iter::once(bytes.len()..bytes.len())) {
             text += &escape(&String::from_utf8_lossy(&bytes[copied..command.start]));
             copied = command.end;
@@ -106,7 +107,8 @@ impl Console {
 }
 
 fn succinct_header(suite: &SuiteHeader, palette: Palette) -> String {
-    let (config, stats) = (&suite.suite_config, &suite.pre_run_stats);
+    let config = &suite.suite_config;
+    let stats = &suite.pre_run_stats;
     let mut line =
         format!("[{}] {} ", config.random_seed, palette.paint("bold", &suite.suite_description));
     for list in [&suite.suite_labels, &suite.suite_sem_ver_constraints] {

@@ -7,7 +7,8 @@ pub fn relative_url(from: &str, to: &str) -> String {
     let parts = |path: &'_ str| -> Vec<String> {
         path.split('/').filter(|part| !part.is_empty()).map(str::to_owned).collect()
     };
-    let (from, to) = (parts(from), parts(to));
+    let from = parts(from);
+    let to = parts(to);
     let common_len = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
     let up = std::iter::repeat_n("..".to_owned(), from.len() - common_len);
     up.chain(to[common_len..].iter().map(|part| percent_encode(part))).collect::<Vec<_>>().join("/")

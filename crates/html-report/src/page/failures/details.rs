@@ -147,8 +147,8 @@ impl<'a> Details<'a> {
 
     /// Where a test is defined, what conformance requires of it, and how it did in other targets and earlier runs.
     fn context(&self, index: usize, test: &Test) -> Markup {
-        let (target, text) =
-            (&self.run.results.targets[index], |text: &str| html! { (escape_unprintable(text)) });
+        let target = &self.run.results.targets[index];
+        let text = |text: &str| html! { (escape_unprintable(text)) };
         let mut facts = vec![(
             "Defined at",
             source_link(test.defined_at.as_deref().unwrap_or_default(), target),
@@ -183,11 +183,9 @@ impl<'a> Details<'a> {
 
     /// Renders an attempt in about `max_bytes`.
     fn attempt(&self, index: usize, test: &Test, attempt: &Attempt, max_bytes: usize) -> Markup {
-        let (target, json, rest) = (
-            &self.run.results.targets[index],
-            self.run.recorded_targets().get(index),
-            self.whole_text(index),
-        );
+        let target = &self.run.results.targets[index];
+        let json = self.run.recorded_targets().get(index);
+        let rest = self.whole_text(index);
         let text = |text: &str| html! { (escape_unprintable(text)) };
         let timing = html! {
             @if let Some(at) = attempt.failed_at { (format_time(at)) " UTC, " }

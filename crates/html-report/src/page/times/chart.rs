@@ -156,7 +156,8 @@ fn nearest_session<'s, 'a>(
     part: &[&'s TargetSession<'a>],
     disruption: &ClusterDisruption<'_>,
 ) -> Option<&'s TargetSession<'a>> {
-    let ((from, to), at) = (time_range(part), disruption.from);
+    let (from, to) = time_range(part);
+    let at = disruption.from;
     if at > to || disruption.display_end.unwrap_or(at) < from {
         return None;
     }

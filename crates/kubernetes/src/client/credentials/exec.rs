@@ -102,7 +102,8 @@ async fn wait_with_output(
     timeout: Duration,
     prompt: &mut LoginPrompt<'_>,
 ) -> io::Result<(ExitStatus, Vec<u8>)> {
-    let (started_at, stdout) = (Instant::now(), child.stdout.take());
+    let started_at = Instant::now();
+    let stdout = child.stdout.take();
     let mut stderr = child.stderr.take().expect("it is piped").take(MAX_RESPONSE_BYTES as u64 + 1);
     let mut exit = std::pin::pin!(async {
         let stdout = read_limited(stdout).await?;
@@ -110,10 +111,8 @@ async fn wait_with_output(
     });
     let mut stderr_is_open = true;
     loop {
-        let (limit, prompt_deadline) = (
-            if prompt.has_login_url() { timeout * LOGIN_TIMEOUT_FACTOR } else { timeout },
-            prompt.next_deadline(),
-        );
+        let limit = if prompt.has_login_url() { timeout * LOGIN_TIMEOUT_FACTOR } else { timeout };
+        let prompt_deadline = prompt.next_deadline();
         tokio::select! {
             biased;
             () = sleep_until(prompt_deadline.unwrap_or(started_at)), if prompt_deadline.is_some() => prompt.handle_deadline(),

@@ -186,7 +186,8 @@ async fn renew(
     }
     let field = |name: &str| config.get(name).map(String::as_str).filter(|text| !text.is_empty());
     let required = |name| field(name).ok_or(RenewError::Missing(name));
-    let (issuer, client_id) = (required("idp-issuer-url")?, required("client-id")?);
+    let issuer = required("idp-issuer-url")?;
+    let client_id = required("client-id")?;
     if current.refresh.is_empty() {
         return Err(RenewError::Missing("refresh-token"));
     }

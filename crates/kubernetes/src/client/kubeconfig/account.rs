@@ -33,7 +33,8 @@ pub(super) fn kubeconfig(
         };
         variable(name).filter(|value| !value.is_empty()).ok_or_else(missing)
     };
-    let (host, port) = (required(HOST)?, required(PORT)?);
+    let host = required(HOST)?;
+    let port = required(PORT)?;
     let host = if host.contains(':') { format!("[{host}]") } else { host };
     let cluster = json!({"server": format!("https://{host}:{port}"), "certificate-authority": directory.join("ca.crt")});
     let kubeconfig = json!({

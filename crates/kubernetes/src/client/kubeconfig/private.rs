@@ -17,7 +17,8 @@ pub(crate) fn write_kubeconfig(
 ) -> Result<PathBuf, ClusterError> {
     // JSON is valid YAML, so no YAML writer is needed.
     let json = serde_json::to_vec_pretty(kubeconfig).map_err(io::Error::other);
-    let (cluster, path) = (cluster.to_owned(), dir.join("kubeconfig"));
+    let cluster = cluster.to_owned();
+    let path = dir.join("kubeconfig");
     match json.and_then(|json| replace_file(&path, &json, 0o600)) {
         Ok(()) => Ok(path),
         Err(source) => Err(ClusterError::WriteKubeconfig { cluster, path, source }),

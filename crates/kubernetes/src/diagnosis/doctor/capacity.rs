@@ -148,8 +148,8 @@ impl ProbeCapacity {
         let sum = |limits: &PodAllowance, max_per_node: u32| -> u32 {
             limits.nodes.values().take(3).map(|free| max_per_node.min(*free)).sum()
         };
-        let (network, checkup) =
-            (sum(&self.network, NETWORK_PODS), sum(&self.checkup, FIRST_NODE_CHECKUP_PODS));
+        let network = sum(&self.network, NETWORK_PODS);
+        let checkup = sum(&self.checkup, FIRST_NODE_CHECKUP_PODS);
         if self.is_scarce { network.max(checkup) } else { network + checkup }
     }
 

@@ -239,8 +239,8 @@ async fn is_allowed(
     spec: SelfSubjectAccessReviewSpec,
 ) -> Result<bool, ClusterError> {
     let api: Api<SelfSubjectAccessReview> = Api::all(client.clone());
-    let (params, review) =
-        (PostParams::default(), SelfSubjectAccessReview { spec, ..Default::default() });
+    let params = PostParams::default();
+    let review = SelfSubjectAccessReview { spec, ..Default::default() };
     let response = api.create(&params, &review);
     let response =
         cluster.connection.with_error_context("review the user's rights", response).await?;

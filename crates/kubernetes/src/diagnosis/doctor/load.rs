@@ -147,7 +147,8 @@ impl NodeRequests {
         if usable.iter().any(|node| node.os != "windows") {
             usable.retain(|node| node.os != "windows");
         }
-        let (mut free, mut count) = (ResourceAmounts::default(), 0);
+        let mut free = ResourceAmounts::default();
+        let mut count = 0;
         let mut machines: BTreeMap<&str, (ResourceAmounts, ResourceAmounts, f64)> = BTreeMap::new();
         for node in usable {
             let requested = self.0.get(&node.name).copied().unwrap_or_default();

@@ -67,7 +67,8 @@ impl NodeView {
             let entries = status.addresses.iter().flatten().filter(|address| address.type_ == kind);
             entries.filter_map(|address| address.address.parse().ok()).collect()
         };
-        let (internal_ips, external_ips) = (addresses("InternalIP"), addresses("ExternalIP"));
+        let internal_ips = addresses("InternalIP");
+        let external_ips = addresses("ExternalIP");
         let changes = ["Ready", "NetworkUnavailable"]
             .map(|kind| Some(condition(&status, kind)?.last_transition_time.as_ref()?.0));
         let managed = node.metadata.managed_fields.unwrap_or_default();

@@ -86,7 +86,8 @@ fn total_request(spec: &PodSpec, resource: &str) -> f64 {
     let request =
         |resources: &Option<ResourceRequirements>| amount(resources.as_ref()?.requests.as_ref());
     // Each init container runs beside the sidecars that have started before it.
-    let (mut sidecars, mut peak_of_start) = (0.0, 0.0_f64);
+    let mut sidecars = 0.0;
+    let mut peak_of_start = 0.0_f64;
     for container in spec.init_containers.iter().flatten() {
         let own = request(&container.resources).unwrap_or_default();
         peak_of_start = peak_of_start.max(sidecars + own);

@@ -38,10 +38,13 @@ pub async fn wait_for_cluster_startup<Notification: Future<Output = ()>>(
     user_flags: &UserWaitFlags,
     notify: impl Fn(String) -> Notification,
 ) -> StartupWaitResult {
-    let (started_at, name) = (Instant::now(), cluster.name());
+    let started_at = Instant::now();
+    let name = cluster.name();
     // The deadline that was last announced to the user.
     let mut announced_deadline: Option<Instant> = None;
-    let (mut failed_polls, mut last_usable_count, mut last_progress) = (0, None, None);
+    let mut failed_polls = 0;
+    let mut last_usable_count = None;
+    let mut last_progress = None;
     loop {
         let (nodes, pods, now) = match timeout(POLL_TIMEOUT, nodes_and_system_pods(cluster)).await {
             Ok(Ok(snapshot)) => snapshot,

@@ -136,7 +136,9 @@ fn loader_of(program: &Path) -> Option<PathBuf> {
         file.read_exact_at(&mut bytes[..size], offset).ok().map(|()| u64::from_le_bytes(bytes))
     };
     read_uint(0, 6).filter(|start| start.to_le_bytes().starts_with(b"\x7fELF\x02\x01"))?;
-    let (table_offset, size, count) = (read_uint(32, 8)?, read_uint(54, 2)?, read_uint(56, 2)?);
+    let table_offset = read_uint(32, 8)?;
+    let size = read_uint(54, 2)?;
+    let count = read_uint(56, 2)?;
     let mut headers = (0..count).map(|index| table_offset.saturating_add(index * size));
     let header = headers.find(|offset| read_uint(*offset, 4) == Some(3))?;
     // 4096 is `PATH_MAX`.

@@ -87,7 +87,8 @@ impl ProbeRunner<'_> {
 
     /// Lists the objects of a kind in the probe's namespace.
     async fn list(&self, version: &str, plural: &str) -> Result<Value, ReadError> {
-        let (path, mut items) = (self.scratch.collection_path(version, plural), Vec::new());
+        let path = self.scratch.collection_path(version, plural);
+        let mut items = Vec::new();
         match list_untyped(self.cluster, &path, MAX_OBJECTS, |item| items.push(item)).await {
             Err(error @ ClusterError::Forbidden { .. }) => {
                 Err(ReadError::Forbidden(message_without_cluster(&error)))
@@ -112,7 +113,8 @@ impl ProbeRunner<'_> {
     /// Polls the pods and EndpointSlices until every check has an outcome. The tracker's clock advances only after a
     /// successful poll, so that an API server outage does not make checks time out.
     async fn poll_until_finished(&self) {
-        let (mut last_poll, mut polls) = (Instant::now(), 0);
+        let mut last_poll = Instant::now();
+        let mut polls = 0;
         while !self.tracker().is_settled() {
             self.pause().await;
             polls += 1;
@@ -218,8 +220,8 @@ impl ProbeRunner<'_> {
             () = pods_started => {}
             () = check_kubelet => {}
         }
-        let (pods, client) =
-            (self.scratch.collection_path("v1", "pods"), ProbePodRole::Client.pod(index));
+        let pods = self.scratch.collection_path("v1", "pods");
+        let client = ProbePodRole::Client.pod(index);
         let log_url = format!("{pods}/{client}/log?container={CONTAINER_NAME}&limitBytes=1024");
         let proxy = format!("{pods}/{client}:{}/proxy/", ProbePodRole::Client.port());
         let logs =
@@ -246,7 +248,8 @@ impl ProbeRunner<'_> {
                 // A rejection by admission control is a fault only if it would affect specs too, which a dry run with a
                 // plain pod shows.
                 let is_policy = detail.contains("webhook") || detail.contains("AdmissionPolicy");
-                let (namespace, image) = (&self.scratch.name, &self.settings.image);
+                let namespace = &self.scratch.name;
+                let image = &self.settings.image;
                 if is_policy
                     && detect_admission_mutations(self.cluster, namespace, image).await.is_none()
                 {

@@ -90,8 +90,8 @@ impl DeadlineExtension {
                 let remaining =
                     self.extended_deadline(base_deadline).saturating_sub(start.elapsed());
                 sleep(remaining.min(PUBLISH_INTERVAL)).await;
-                let (suspected, proven) =
-                    (problems(Certainty::Suspected), problems(Certainty::Proven));
+                let suspected = problems(Certainty::Suspected);
+                let proven = problems(Certainty::Proven);
                 let is_conclusive = self.is_conclusive(&suspected, &proven);
                 publish(suspected, false);
                 if is_conclusive && start.elapsed() >= base_deadline

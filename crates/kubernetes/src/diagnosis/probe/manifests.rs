@@ -72,7 +72,8 @@ pub(super) fn echo_pod(
     node: &str,
     role: ProbePodRole,
 ) -> Value {
-    let (name, port) = (role.name(), role.port());
+    let name = role.name();
+    let port = role.port();
     let container = json!({
         "name": CONTAINER_NAME,
         "image": settings.image,

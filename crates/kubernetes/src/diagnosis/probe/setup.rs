@@ -56,7 +56,8 @@ pub(super) async fn prepare_topology(
         find_cluster_dns(cluster),
     )
     .await;
-    let (all_nodes, api) = (account.and(all_nodes)?, api?);
+    let all_nodes = account.and(all_nodes)?;
+    let api = api?;
     let api = addresses(&api)
         .first()
         .zip(ports(&api).first())

@@ -136,13 +136,15 @@ impl Inventory {
         }
         let has_results = |role| with_results.iter().any(|name| role_belongs_to(role, name));
         for other in self.others.iter().filter(|other| !has_results(other)) {
-            let (collection, name) = (other.collection.clone(), other.name.clone());
+            let collection = other.collection.clone();
+            let name = other.name.clone();
             let action =
                 Action::DeleteOther { place: collection, name, uid: other.origin.uid.clone() };
             self.record_decision(&mut scan, action, self.decide_for_other_kind(other));
         }
         for (name, namespace) in &self.state.namespaces {
-            let (uid, id) = (&namespace.object.uid, &namespace.e2e_run);
+            let uid = &namespace.object.uid;
+            let id = &namespace.e2e_run;
             if self.spec_namespaces.contains(uid) {
                 let reason = format!("created for a spec, labelled e2e-run={id}");
                 self.plan_deletion(&mut scan, LeftoverKind::Namespace, name, uid, reason);

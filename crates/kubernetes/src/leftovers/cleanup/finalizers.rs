@@ -54,8 +54,9 @@ pub(super) async fn unblock_namespace(
         let Some(kept) = pod.finalizers.as_deref().and_then(finalizers_to_keep) else { continue };
         let patch =
             json!({"metadata": {"finalizers": kept, "resourceVersion": pod.resource_version}});
-        let (name, params, patch) =
-            (pod.name.unwrap_or_default(), patch_params(), Patch::Merge(patch));
+        let name = pod.name.unwrap_or_default();
+        let params = patch_params();
+        let patch = Patch::Merge(patch);
         let patched = pods.patch_metadata(&name, &params, &patch);
         connection.with_error_context("patch a pod", patched).await?;
     }
@@ -75,7 +76,8 @@ pub(super) async fn unblock_namespace(
 async fn delete_jobs(cluster: &Cluster, namespace: &str) -> Result<(), ClusterError> {
     let connection = &cluster.connection;
     let jobs: Api<Job> = Api::namespaced(connection.client(RetryBudget::Full), namespace);
-    let (params, mut deleted) = (DeleteParams::background(), Ok(()));
+    let params = DeleteParams::background();
+    let mut deleted = Ok(());
     for name in list_metadata(cluster, "jobs", &jobs).await?.into_iter().filter_map(|job| job.name)
     {
         let result =

@@ -73,7 +73,8 @@ impl DeletableObjects {
 /// their definitions.
 pub(crate) async fn list_deletable_objects(cluster: &Cluster) -> DeletableObjects {
     let client = cluster.connection.client(RetryBudget::Full);
-    let (mut collections, mut found) = (Vec::new(), DeletableObjects::default());
+    let mut collections = Vec::new();
+    let mut found = DeletableObjects::default();
     let groups = discover(cluster).await.map_err(|error| found.add_error(error));
     for group in groups.into_iter().flatten().filter(|group| is_builtin_group(&group.name)) {
         found.errors.extend(group.errors);
@@ -126,8 +127,8 @@ impl DiscoveredObject {
         let has_kubelet = collection.kind.kind == "Node"
             && managed.iter().any(|entry| entry.manager.as_deref() == Some("kubelet"));
         let other_writer = third_party_writer(&metadata);
-        let (labels, created_at) =
-            (metadata.labels.unwrap_or_default(), metadata.creation_timestamp);
+        let labels = metadata.labels.unwrap_or_default();
+        let created_at = metadata.creation_timestamp;
         Self {
             collection,
             name,

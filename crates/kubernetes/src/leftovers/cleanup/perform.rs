@@ -50,7 +50,8 @@ pub(super) async fn perform_action(cluster: &Cluster, action: &Action) -> Result
             let removal = json!({ key: null });
             let patch = json!({"status": {"capacity": removal, "allocatable": removal}});
             let api: Api<Node> = Api::all(cluster.connection.client(RetryBudget::Full));
-            let (params, patch) = (patch_params(), Patch::Merge(patch));
+            let params = patch_params();
+            let patch = Patch::Merge(patch);
             let patched = api.patch_status(node, &params, &patch);
             let operation = format!("patch the status of node {node}");
             cluster.connection.with_error_context(&operation, patched).await.map(drop)
@@ -119,7 +120,8 @@ async fn remove_taint(cluster: &Cluster, node: &str, taint: &Taint) -> Result<()
 async fn patch_node(cluster: &Cluster, node: &str, patch: Value) -> Result<(), ClusterError> {
     let api: Api<Node> = Api::all(cluster.connection.client(RetryBudget::Full));
     let operation = format!("patch the node {node}");
-    let (params, patch) = (patch_params(), Patch::Merge(patch));
+    let params = patch_params();
+    let patch = Patch::Merge(patch);
     cluster
         .connection
         .with_error_context(&operation, api.patch(node, &params, &patch))

@@ -194,7 +194,8 @@ impl Plan {
                     continue;
                 }
             };
-            let (name, uid) = (name.clone(), object.uid.clone());
+            let name = name.clone();
+            let uid = object.uid.clone();
             self.add_step(Action::Delete { kind: LeftoverKind::Namespace, name, uid }, evidence);
         }
     }

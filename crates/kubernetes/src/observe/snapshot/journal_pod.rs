@@ -66,7 +66,8 @@ impl<'a> JournalPods<'a> {
         since: Timestamp,
         options: LogOptions,
     ) -> Result<String, JournalError> {
-        let (connection, namespace) = (&self.cluster.connection, &self.scratch.name);
+        let connection = &self.cluster.connection;
+        let namespace = &self.scratch.name;
         let deadline = Instant::now() + POD_TIMEOUT;
         self.namespace_may_exist.store(true, Ordering::Relaxed);
         self.namespace_created.get_or_try_init(|| self.scratch.create()).await?;
@@ -101,8 +102,8 @@ impl<'a> JournalPods<'a> {
     }
 
     fn pod(&self, node: &str, since: Timestamp, lines: u32) -> Value {
-        let (since, lines) =
-            (format!("--since=@{}", since.as_second()), format!("--lines={lines}"));
+        let since = format!("--since=@{}", since.as_second());
+        let lines = format!("--lines={lines}");
         let container = json!({
             "name": CONTAINER,
             "image": self.image,

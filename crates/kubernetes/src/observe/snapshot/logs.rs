@@ -129,7 +129,8 @@ async fn save_node(
     since: Timestamp,
     journal_pods: Option<&JournalPods<'_>>,
 ) -> io::Result<Option<String>> {
-    let (name, node_dir) = (&node.name, format!("hosts/{}", node.name));
+    let name = &node.name;
+    let node_dir = format!("hosts/{}", node.name);
     let from_kubelet = match save_settings(cluster, writer, name).await? {
         Ok(()) => journal(cluster, node, since).await,
         Err(error) => Err(error),

@@ -120,7 +120,8 @@ async fn save_kind(
 ) -> io::Result<Result<(), ClusterError>> {
     let group = if kind.group.is_empty() { "core" } else { &kind.group };
     let file = format!("{group}_{}_{}.json", kind.version, kind.plural);
-    let (mut write_result, mut count) = (Ok(()), 0);
+    let mut write_result = Ok(());
+    let mut count = 0;
     let save_object = |mut object: Value| {
         count += 1;
         let Some(fields) = object.as_object_mut().filter(|_| write_result.is_ok()) else { return };

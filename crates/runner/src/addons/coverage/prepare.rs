@@ -70,7 +70,8 @@ async fn fetch_missing_openapi(
 ) -> BTreeMap<MinorRelease, Vec<u8>> {
     let cluster_releases =
         futures::future::join_all(spec.clusters.iter().map(cluster_release)).await;
-    let (built_in, mut descriptions) = (built_in_releases(), BTreeMap::new());
+    let built_in = built_in_releases();
+    let mut descriptions = BTreeMap::new();
     for (cluster, release) in spec.clusters.iter().zip(cluster_releases) {
         let is_missing =
             |minor: &MinorRelease| !built_in.contains(minor) && !descriptions.contains_key(minor);

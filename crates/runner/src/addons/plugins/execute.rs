@@ -101,7 +101,8 @@ impl PluginRun<'_> {
         for (pod, outcome) in record.pods.iter_mut().zip(outcomes) {
             pod.error = outcome.err().map(|failure| self.redact(failure.to_string()));
         }
-        let (target_dir, record_copy) = (self.target_dir.clone(), record.clone());
+        let target_dir = self.target_dir.clone();
+        let record_copy = record.clone();
         let results = tokio::task::spawn_blocking(move || read(&target_dir, &record_copy))
             .await
             .map_err(io::Error::other)?;
@@ -171,7 +172,8 @@ impl PluginRun<'_> {
         } else {
             format!("{} on {node}", self.message_prefix)
         };
-        let (pod, time_limit) = (self.pod(node), self.plugin.timeout);
+        let pod = self.pod(node);
+        let time_limit = self.plugin.timeout;
         let mut reporter = ProgressReporter::new(&title, time_limit, self.notices);
         let mut remaining_attempts = 1..=self.plan.max_attempts;
         loop {
@@ -259,10 +261,12 @@ impl PluginRun<'_> {
         poll_interval: Duration,
         transfers: &Semaphore,
     ) -> Infallible {
-        let (mut pause, (shortest, longest)) = (Duration::ZERO, LOG_PAUSE_RANGE);
+        let mut pause = Duration::ZERO;
+        let (shortest, longest) = LOG_PAUSE_RANGE;
         loop {
             sleep(pause.clamp(shortest, longest).max(poll_interval)).await;
-            let (_permit, started) = (transfers.acquire().await, Instant::now());
+            let _permit = transfers.acquire().await;
+            let started = Instant::now();
             let mut logs = pod.logs().await;
             for (_, log) in &mut logs {
                 // A line that is still being written may end in the first part of a secret.
@@ -324,7 +328,8 @@ impl<'a> ProgressReporter<'a> {
     }
 
     fn report(&mut self, status: PluginPodEvent) {
-        let (title, elapsed) = (self.title, self.started.elapsed());
+        let title = self.title;
+        let elapsed = self.started.elapsed();
         let is_due =
             self.last_message.0.is_empty() || elapsed >= self.last_message.1 + PROGRESS_INTERVAL;
         match &status {
@@ -339,8 +344,8 @@ impl<'a> ProgressReporter<'a> {
                 self.last_message = (progress.clone(), elapsed);
             }
             _ if elapsed >= FIRST_REMINDER_DELAY.max(self.last_message.1 * 2) => {
-                let (elapsed_text, limit) =
-                    (short_duration(elapsed), short_duration(self.time_limit));
+                let elapsed_text = short_duration(elapsed);
+                let limit = short_duration(self.time_limit);
                 self.notices.info(format_args!(
                     "{title}: {}, after {elapsed_text} of at most {limit}",
                     describe_status(&status)

@@ -175,7 +175,8 @@ impl PluginPlan {
                 plugins: plugins.collect(),
             });
         }
-        let (attempts, grace) = (spec.limits.attempts, spec.limits.grace);
+        let attempts = spec.limits.attempts;
+        let grace = spec.limits.grace;
         Ok(Some(Self {
             has_suite: !run_file_plugins.is_alone,
             max_attempts: attempts,
@@ -252,7 +253,8 @@ pub fn definition_files(path: &Path) -> Result<Vec<PathBuf>, Error> {
 fn read_definition(file: &Path, notices: &Notices) -> Result<PluginDefinition, Error> {
     let definition = PluginDefinition::parse(&read_text(file)?).or_fail(ErrorKind::Input);
     let definition = definition.map_err(|error| error.with_context(file.display().to_string()))?;
-    let (name, format) = (&definition.config.plugin_name, &definition.config.result_format);
+    let name = &definition.config.plugin_name;
+    let format = &definition.config.result_format;
     if ResultFormat::named(format).is_none() {
         notices.warn(format_args!(
             "plugin {name}: its results are kept but not read, because {format:?} is not junit, gojson, manual, or raw"

@@ -183,7 +183,8 @@ impl PluginStage {
         let clusters = self.plan.targets.iter().flat_map(|target| &target.clusters);
         let cluster_locks =
             clusters.map(|cluster| (cluster.name.as_str(), Mutex::default())).collect();
-        let (run, directory) = (run.to_owned(), self.dir_lock.path().to_owned());
+        let run = run.to_owned();
+        let directory = self.dir_lock.path().to_owned();
         let context = PluginContext {
             plan: &self.plan,
             run_id: run,

@@ -114,8 +114,8 @@ async fn run_on_cluster(
             host: host_name(),
             worker: format!("plugins-{target_number}"),
         };
-        let (policy, mut has_notified) =
-            (LockWaitPolicy::Wait { at_most: Some(RUN_LOCK_TIMEOUT) }, false);
+        let policy = LockWaitPolicy::Wait { at_most: Some(RUN_LOCK_TIMEOUT) };
+        let mut has_notified = false;
         let on_wait = |holder: &str| {
             if !std::mem::replace(&mut has_notified, true) {
                 notices.info(format_args!("{}: its plugins wait for {holder}", target.name));
@@ -142,7 +142,8 @@ async fn run_on_cluster(
     let run_pods =
         RunPods::new(cluster.clone(), RunNamespace { run: run.clone(), namespace, own: true });
     let needs_namespace = target.plugins.iter().any(|plugin| plugin.namespace.is_none());
-    let (mut result, mut removal_results) = (Ok(()), Vec::new());
+    let mut result = Ok(());
+    let mut removal_results = Vec::new();
     match prepare_plugin_runs(context, target, &cluster, &identity, run_pods.run_namespace()) {
         Err(error) => result = Err(error),
         Ok(plugin_runs) => {

@@ -65,7 +65,8 @@ impl CommandRecorder {
     /// # Errors
     /// When the file cannot be written.
     pub fn add_run(&mut self, outcome: &Outcome, has_passed: bool) -> Result<(), Error> {
-        let (id, name) = (&outcome.summary.run, &outcome.summary.name);
+        let id = &outcome.summary.run;
+        let name = &outcome.summary.name;
         if self.failed_runs.contains(name) {
             // Record the earlier failure separately. Otherwise `merge` would treat this run as a CI retry of the failed
             // run with the same name, and discard that failure.

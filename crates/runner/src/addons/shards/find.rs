@@ -147,7 +147,8 @@ impl Search<'_> {
         if path.is_file()
             && is_command_record_name(&path.file_name().unwrap_or_default().to_string_lossy())
         {
-            let (record, is_copy) = (read_command_record(path)?, path.ends_with(COMMAND_JOB_FILE));
+            let record = read_command_record(path)?;
+            let is_copy = path.ends_with(COMMAND_JOB_FILE);
             self.profiles.add(&record, path)?;
             self.commands.push(LocatedCommandRecord::new(
                 record,
@@ -172,8 +173,8 @@ impl Search<'_> {
         let has_started =
             path.join(SHARD_JSON).exists() || RunDirectory::at(path).ledger().exists();
         if own::has_run_files(path) || has_started {
-            let (copy, display_path) =
-                (path.join(COMMAND_JOB_FILE), display_path.join(COMMAND_JOB_FILE));
+            let copy = path.join(COMMAND_JOB_FILE);
+            let display_path = display_path.join(COMMAND_JOB_FILE);
             if copy.is_file() {
                 self.visit(&SearchEntry { path: copy, display_path, ..current.clone() });
             }
@@ -181,7 +182,8 @@ impl Search<'_> {
         }
         for entry in fs::read_dir(path)? {
             let entry = entry?;
-            let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let path = entry.path();
             if name.ends_with(FAILED_MARK) {
                 self.problems.push(format!(
                     "{}: this package failed without a run",

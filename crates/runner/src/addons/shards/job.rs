@@ -119,8 +119,8 @@ impl ShardJob {
             return Ok(None);
         }
         let record = Mutex::new(Self::read_shard_record(directory)?);
-        let (changing_names, path) =
-            (ChangingSpecNames::load(directory)?, directory.path().join(SHARD_JSON));
+        let changing_names = ChangingSpecNames::load(directory)?;
+        let path = directory.path().join(SHARD_JSON);
         Ok(Some(Arc::new(Self {
             settings,
             changing_names,

@@ -177,7 +177,8 @@ pub(super) fn copy_snapshot(
     new_name: &str,
 ) -> Result<(), Error> {
     let snapshots_dir = job_dir.join(SNAPSHOTS_DIR);
-    let (from, to) = (snapshots_dir.join(name), run_dir.join(SNAPSHOTS_DIR).join(new_name));
+    let from = snapshots_dir.join(name);
+    let to = run_dir.join(SNAPSHOTS_DIR).join(new_name);
     let is_real_dir = |path: &Path| path.symlink_metadata().is_ok_and(|meta| meta.is_dir());
     if is_single_path_component(name)
         && is_single_path_component(new_name)

@@ -218,7 +218,8 @@ fn pair_flags(args: &ClusterSelection) -> Result<Vec<KubeconfigAndContext<'_>>, 
             files.iter().zip(contexts).map(|(file, name)| (Some(*file), Some(*name))).collect()
         }
         (files, contexts) => {
-            let (files, context_count) = (files.len(), contexts.len());
+            let files = files.len();
+            let context_count = contexts.len();
             let message = format!(
                 "expected a context for each of the {files} kubeconfigs, got {context_count}"
             );

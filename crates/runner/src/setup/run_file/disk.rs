@@ -107,7 +107,8 @@ fn check_mention<'a>(
 fn check_digest(path: &Path, expected: &str) -> Result<(), HintedText> {
     match inspect_blocking(path) {
         Ok(actual) if actual.digest != expected => {
-            let (path, actual) = (path.display(), actual.digest);
+            let path = path.display();
+            let actual = actual.digest;
             Err(HintedText::new(
                 format!("expected {path} to have this SHA-256, but it has {actual}"),
                 "is one of them from another release?",

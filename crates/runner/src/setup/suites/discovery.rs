@@ -57,7 +57,8 @@ pub async fn discover_all(
     let guard = GuardProgram::current_exe().or_fail(ErrorKind::Environment)?;
     let cache = cache::directory(notices);
     let discover = |suite| {
-        let (guard, cache) = (&guard, &cache);
+        let guard = &guard;
+        let cache = &cache;
         async move {
             let name = display_name(suite);
             let started = Instant::now();
@@ -79,7 +80,8 @@ pub async fn discover_all(
     };
     let results: Vec<Result<Discovery, UnusableSuite>> =
         notices.with_progress(&activity, work).await;
-    let (mut discoveries, mut errors) = (Vec::new(), Vec::new());
+    let mut discoveries = Vec::new();
+    let mut errors = Vec::new();
     let file = if let RunOrigin::RunFile(file) = origin { Some(file) } else { None };
     let filter_flags = file.map_or(&[][..], |file| &file.filter_flags);
     for (result, (_, targets)) in results.into_iter().zip(suites) {
@@ -158,8 +160,8 @@ fn describe_targets(targets: &[&str]) -> String {
 
 /// A line about a finished discovery.
 fn discovery_message(suite: &str, discovery: &Discovery, elapsed: Duration) -> String {
-    let (selected, total) =
-        (discovery.catalog.selected_spec_count(), discovery.catalog.specs.len());
+    let selected = discovery.catalog.selected_spec_count();
+    let total = discovery.catalog.specs.len();
     let timing = if discovery.cached {
         "from the cache".to_owned()
     } else {

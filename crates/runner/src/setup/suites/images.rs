@@ -73,7 +73,8 @@ pub async fn fetch_suite(
             SuiteFetchProgress::Unpacking => format!("unpacking the suite of {release}"),
         }));
     };
-    let (access, cache) = (RegistryAccess::from_environment(), cache::directory(notices));
+    let access = RegistryAccess::from_environment();
+    let cache = cache::directory(notices);
     let warn = |warning: String| notices.warn(sanitize_line(&warning));
     let files = fetch_current_suite(&access, source, release, &cache, on_progress, warn).await;
     notices.send(Notice::ProgressEnded);

@@ -41,7 +41,8 @@ pub async fn images_from_flags(
             lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned),
         );
         if images.is_empty() || images.len() > MAX_IMAGES {
-            let (file, actual) = (file.display(), if images.is_empty() { "none" } else { "more" });
+            let file = file.display();
+            let actual = if images.is_empty() { "none" } else { "more" };
             return Err(Error::input(format!("expected images to pull in {file}, got {actual}"))
                 .hint(format!("one in each line, at most {MAX_IMAGES}")));
         }

@@ -25,7 +25,8 @@ pub(crate) async fn choose_suite_release(
     let lookup =
         tokio::time::timeout(LOOKUP_TIMEOUT, fallback_patch_release(source, version, &cache));
     let substitute = lookup.await.ok().and_then(Result::ok).flatten().map(|tag| tag.to_string());
-    let (build, chosen) = (version.git_version(), substitute.as_deref().unwrap_or(&exact));
+    let build = version.git_version();
+    let chosen = substitute.as_deref().unwrap_or(&exact);
     match version.emulated() {
         Some(minor) => notices.note(format_args!("{build} emulates {minor}, so it gets the suite of {chosen}")),
         None if substitute.is_some() => notices.note(format_args!(

@@ -46,7 +46,8 @@ pub(super) async fn cache_required_tests(
     match missing.count() {
         _ if cached.as_ref() == Some(&list) => None,
         missing @ 1.. => {
-            let (tests, path) = (count(missing, "test"), path.display());
+            let tests = count(missing, "test");
+            let path = path.display();
             notices.warn(with_hint(
                 format!(
                     "this suite of {release} lacks {tests} of the list that an earlier one had, which still counts"
@@ -63,7 +64,8 @@ pub(super) async fn cache_required_tests(
 /// this binary knows. So an outdated Multibeam may miss a release that is too old, but never rejects a valid one.
 pub(crate) fn release_too_old_finding(version: &str, certified: bool) -> Option<Finding> {
     let qualifying = certifiable_releases(required_test_lists().newest_release());
-    let (minor, oldest) = (MinorRelease::parse(version)?, qualifying.first()?);
+    let minor = MinorRelease::parse(version)?;
+    let oldest = qualifying.first()?;
     (minor < *oldest).then(|| Finding {
         check: "certificate",
         severity: if certified { Severity::Error } else { Severity::Info },

@@ -110,7 +110,8 @@ pub async fn load(
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
-    let (options, purpose) = (RunOptions { mode, ..RunOptions::default() }, RunFilePurpose::Run);
+    let options = RunOptions { mode, ..RunOptions::default() };
+    let purpose = RunFilePurpose::Run;
     match file {
         Some(path) => selection.load_on_top_of(path, None, mode, purpose, path_checks, notices),
         None => generate(selection, &options, purpose, None, path_checks, notices).await,

@@ -26,7 +26,8 @@ pub async fn reject_unfiltered_targets(
     reads_suites: bool,
     notices: &Notices,
 ) -> Result<(), Error> {
-    let (run, origin) = (&file.run, RunOrigin::RunFile(file));
+    let run = &file.run;
+    let origin = RunOrigin::RunFile(file);
     let mut refusals = Vec::new();
     for (index, target) in run.targets.iter().enumerate().filter(|_| !file.plugins.is_alone) {
         let Some(objection) = run.disruptive_specs.objection(&target.suite) else { continue };

@@ -115,7 +115,8 @@ impl Run {
     /// Computes a cluster's row, without its throttle and restrictions. A cluster without a prepared worker has a
     /// deadline for getting one, after which it counts as never available.
     fn availability_row(&self, id: TargetId, cluster: ClusterId) -> AvailabilityRow {
-        let (target, now) = (&self.targets[&id], self.now);
+        let target = &self.targets[&id];
+        let now = self.now;
         let Some(state) = self.clusters.get(&cluster) else {
             return AvailabilityRow {
                 availability: Availability::Never,

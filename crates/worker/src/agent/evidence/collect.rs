@@ -279,7 +279,8 @@ async fn collect_logs(
 
 /// The logs of the system pods that have restarted or were not ready, the latest first.
 fn system_logs(context: &ObserverContext, evidence: &Evidence) -> Vec<LogSource> {
-    let (store, mut seen_pods) = (context.watcher.store(), BTreeSet::new());
+    let store = context.watcher.store();
+    let mut seen_pods = BTreeSet::new();
     let incidents = evidence
         .incidents
         .iter()

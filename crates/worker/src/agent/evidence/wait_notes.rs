@@ -40,7 +40,9 @@ pub(super) async fn report_waits(
     mut running: Receiver<RunningSpec>,
 ) {
     let ObserverContext { watcher, run, process_mark, process, notices, .. } = &*context;
-    let (mut had_note, mut last_note_named_cause, mut checks) = (false, false, 0_u32);
+    let mut had_note = false;
+    let mut last_note_named_cause = false;
+    let mut checks = 0_u32;
     loop {
         // Check less often after a long time without a note: each check copies the spec's objects, and most such specs
         // are only sleeping.
@@ -124,7 +126,8 @@ fn describe_wait(
     attempt: AttemptId,
     since: Timestamp,
 ) -> Option<WaitNote> {
-    let (spec, now) = (context.target.first_spec_name(attempt.group), now());
+    let spec = context.target.first_spec_name(attempt.group);
+    let now = now();
     let snapshot = context.snapshot(since, now);
     let mut current_obstacles = obstacles(&snapshot);
     current_obstacles.retain(|obstacle| obstacle.until == now);
@@ -164,14 +167,14 @@ fn describe_wait(
 
 /// Describes a fault, proven by a probe, that keeps the named spec from passing.
 fn proven_cause(context: &ObserverContext, spec: &str) -> Option<String> {
-    let (fault, cluster) =
-        (context.target.confirmed_fault_blocking(spec)?, context.watcher.cluster.name());
+    let fault = context.target.confirmed_fault_blocking(spec)?;
+    let cluster = context.watcher.cluster.name();
     Some(format!("on {cluster}, the probe has found that {fault}"))
 }
 
 /// Like [`proven_cause`], for a fault that a probe only suspects.
 fn likely_cause(context: &ObserverContext, spec: &str) -> Option<String> {
-    let (suspected_faults, cluster) =
-        (context.target.suspected_faults.borrow(), context.watcher.cluster.name());
+    let suspected_faults = context.target.suspected_faults.borrow();
+    let cluster = context.watcher.cluster.name();
     Some(format!("likely cause on {cluster}: {}", suspected_faults.blocker_for(spec)?))
 }

@@ -271,8 +271,9 @@ impl ProbeJob {
     /// Tells the coordinator that the cluster is not ready, with a `Mismatch` event, which aborts the target.
     async fn abort_target(&self, fault: &str, proof: &str) {
         let message = format!("cluster {} is not ready: {fault} ({proof})", self.cluster.name());
-        let (run, process, event) =
-            (self.run.clone(), self.process, ProcessEvent::Mismatch { message });
+        let run = self.run.clone();
+        let process = self.process;
+        let event = ProcessEvent::Mismatch { message };
         let _ = self.events.send(WorkerMessage::Process { run, process, news: event }).await;
     }
 
@@ -296,7 +297,9 @@ impl ProbeJob {
         for fault in &faults {
             // Omit the fault's evidence, which varies between probes, so that the coordinator can deduplicate the
             // warning.
-            let (headline, specs, advice) = (fault.headline(), &fault.specs, &fault.advice);
+            let headline = fault.headline();
+            let specs = &fault.specs;
+            let advice = &fault.advice;
             self.notices
                 .warn(with_hint(format!("probe of {cluster}: {headline}, so {specs}"), advice))
                 .await;
@@ -343,8 +346,8 @@ impl ProbeJob {
 
     /// The settings of a probe. `None` if the suite names no agnhost image.
     async fn settings(&self) -> Option<ProbeSettings> {
-        let (suite, images) =
-            (&self.target.suite, with_blocking_io(self.list_suite_images()).await?);
+        let suite = &self.target.suite;
+        let images = with_blocking_io(self.list_suite_images()).await?;
         let image =
             newest_agnhost_image(images.lines().filter(|line| !line.contains(' ')))?.to_owned();
         let secret = suite.images.docker_config.as_ref().and_then(|path| {
@@ -396,8 +399,9 @@ pub(in crate::agent) async fn warn_of_unmet_requirement(
         0 => String::new(),
         _ => format!(", so {} may fail", count(affected_specs, "selected spec")),
     };
-    let (fault, proof, advice) =
-        (&requirement.fault_description, &unmet.proof, &requirement.advice);
+    let fault = &requirement.fault_description;
+    let proof = &unmet.proof;
+    let advice = &requirement.advice;
     let finding =
         if proof.starts_with(fault) { proof.clone() } else { format!("{fault} ({proof})") };
     notices.warn(with_hint(format!("probe of {cluster}: {finding}{consequence}"), advice)).await;

@@ -40,7 +40,8 @@ impl ProcessSupervisor {
     }
 
     pub(super) fn observe_report(&mut self, report: &SpecReport) {
-        let (header, now) = (&report.header, Instant::now());
+        let header = &report.header;
+        let now = Instant::now();
         if header.state.is_failure() && header.is_spec() {
             let run_time =
                 std::time::Duration::from_nanos(u64::try_from(header.run_time).unwrap_or(0));

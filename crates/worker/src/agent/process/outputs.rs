@@ -41,7 +41,8 @@ impl ProcessSupervisor {
                 }
                 if let Some(failure) = self.last_failure.take().filter(|_| outage.is_some()) {
                     let message = collapse_white_space(&shorten_failure_message(&failure.message));
-                    let (spec, cluster) = (&failure.spec, &self.context.cluster_name);
+                    let spec = &failure.spec;
+                    let cluster = &self.context.cluster_name;
                     self.warn(format!(
                         "{spec} failed during an outage of cluster {cluster}: {message}"
                     ));
@@ -108,7 +109,8 @@ impl ProcessSupervisor {
                 Output::CheckCluster(ticket) => {
                     self.context.probes.on_spec_failure();
                     // A spec also fails if its process never reports it.
-                    let (started, previous_report) = (self.last_report, self.last_report);
+                    let started = self.last_report;
+                    let previous_report = self.last_report;
                     let unreported = || SpecFailure {
                         spec: "a spec".to_owned(),
                         message: "it has no report".to_owned(),

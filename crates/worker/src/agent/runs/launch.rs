@@ -144,7 +144,8 @@ fn process_span(
     config: &AgentConfig,
     trace_context: Option<&str>,
 ) -> Span {
-    let (worker, cluster) = (&config.worker, &config.cluster);
+    let worker = &config.worker;
+    let cluster = &config.cluster;
     match trace_context {
         Some(_) => child_span_of(
             trace_context,

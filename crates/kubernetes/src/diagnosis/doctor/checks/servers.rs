@@ -117,7 +117,8 @@ impl ClusterChecker<'_> {
         let names = |hooks: Vec<&super::super::webhook::BlockingWebhook>| {
             Vec::from_iter(BTreeSet::from_iter(hooks.iter().map(|hook| hook.configuration.clone())))
         };
-        let (dead, alive) = (names(dead), names(alive));
+        let dead = names(dead);
+        let alive = names(alive);
         if !dead.is_empty() {
             let summary = format!(
                 "admission webhooks for all pods are unavailable: {}",
