@@ -57,7 +57,7 @@ pub(crate) struct SpecRunResult<'a> {
 /// Classifies a spec's results in a target by the same rules as `multibeam grid`. `runs` is sorted oldest first, and
 /// ends with the current run. Returns `None` if the spec simply passes.
 pub(crate) fn classify_trend(runs: &[SpecRunResult<'_>]) -> Option<FailureTrend> {
-    let outcomes = Vec::from_iter(runs.iter().map(|run| (run.outcome, run.passed)));
+    let outcomes: Vec<_> = runs.iter().map(|run| (run.outcome, run.passed)).collect();
     let (run_indices, history): (Vec<usize>, Vec<CountedResult>) =
         counted_results(&outcomes).into_iter().unzip();
     let count = |expected| history.iter().filter(|result| **result == expected).count();

@@ -236,7 +236,7 @@ impl VerificationReport {
             }
             _ => None,
         };
-        let mut reasons = Vec::from_iter(self.outcomes.iter().filter_map(reason));
+        let mut reasons: Vec<_> = self.outcomes.iter().filter_map(reason).collect();
         reasons.dedup();
         reasons
     }

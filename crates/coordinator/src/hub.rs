@@ -284,7 +284,7 @@ impl HubTask {
             clusters_without_workers.insert(id.clone(), run.clusters_without_workers().join(", "));
             holders.extend(run.needed_clusters().map(|name| (name.to_owned(), id.clone())));
         }
-        let mut queued = Vec::from_iter(self.runs.iter_mut().filter(|(_, run)| run.is_queued()));
+        let mut queued: Vec<_> = self.runs.iter_mut().filter(|(_, run)| run.is_queued()).collect();
         queued.sort_by_key(|(_, run)| run.created_at);
         for (id, run) in queued {
             let clusters: Vec<String> = run.cluster_names().map(str::to_owned).collect();

@@ -47,7 +47,7 @@ pub fn target_plan(
             ..plan_group(position, &catalog.groups[position], false)
         });
     }
-    let serial = Vec::from_iter(catalog.selected_serial_groups().map(|index| index.0 as usize));
+    let serial: Vec<_> = catalog.selected_serial_groups().map(|index| index.0 as usize).collect();
     let texts = serial.iter().map(|position| {
         selected_specs(catalog, &catalog.serial_groups[*position])
             .map(|id| catalog.spec(id).match_text())

@@ -144,7 +144,7 @@ pub fn unmet_requirement_in_object(
         return Some(unmet(id, &deletion_blocker(object)?));
     }
     let managers = json_items(&metadata["managedFields"]).iter();
-    let writers = Vec::from_iter(managers.filter(|entry| entry["subresource"] != "status"));
+    let writers: Vec<_> = managers.filter(|entry| entry["subresource"] != "status").collect();
     if ["LimitRange", "ResourceQuota", "NetworkPolicy"].contains(&kind)
         && !writers.iter().any(|entry| json_str(&entry["manager"]).ends_with(manager_suffix))
     {
@@ -195,12 +195,11 @@ fn deletion_blocker(object: &Value) -> Option<String> {
         return from_spec.is_empty().then(|| "it is still there after its grace period".to_owned());
     }
     let conditions = json_items(&object["status"]["conditions"]).iter();
-    let message = Vec::from_iter(
-        conditions
-            .filter(|entry| entry["status"] == "True")
-            .map(|entry| json_str(&entry["message"])),
-    )
-    .join("; ");
+    let message = conditions
+        .filter(|entry| entry["status"] == "True")
+        .map(|entry| json_str(&entry["message"]))
+        .collect::<Vec<_>>()
+        .join("; ");
     if message.is_empty() {
         return Some("no controller has started to empty it".to_owned());
     }

@@ -284,8 +284,8 @@ pub fn find_signature(
 
 /// The events that their pods did not recover from, and that the spec did not provoke, each as `REASON: MESSAGE`.
 fn unresolved_events(events: &[PrintedEvent<'_>]) -> Vec<String> {
-    let intentional =
-        Vec::from_iter(events.iter().filter(|event| MISSING_IMAGE.is_match(event.message)));
+    let intentional: Vec<_> =
+        events.iter().filter(|event| MISSING_IMAGE.is_match(event.message)).collect();
     let mut lines = Vec::new();
     for (index, event) in events.iter().enumerate() {
         let resolves = |reason| {

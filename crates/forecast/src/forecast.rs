@@ -155,15 +155,14 @@ impl Environment {
             Ok(simulated.ends.get(id).copied().unwrap_or_default())
         };
         let changes: [WhatIf; 2] = [one_more_cluster, more_processes];
-        let what_ifs = Vec::from_iter(
-            scenario.targets().flat_map(|(id, _)| changes.map(|variant| (id, variant))),
-        );
+        let what_ifs: Vec<_> =
+            scenario.targets().flat_map(|(id, _)| changes.map(|variant| (id, variant))).collect();
         let threads = thread::available_parallelism().map_or(1, usize::from);
         thread::scope(|scope| {
             let parts = what_ifs.chunks(what_ifs.len().div_ceil(threads).max(1));
-            let parts = Vec::from_iter(
-                parts.map(|part| scope.spawn(|| Vec::from_iter(part.iter().map(simulate_what_if)))),
-            );
+            let parts: Vec<_> = parts
+                .map(|part| scope.spawn(|| Vec::from_iter(part.iter().map(simulate_what_if))))
+                .collect();
             let simulated = self.expected_run(scenario)?;
             let initial_forecasts = self.initial_forecasts_from(scenario, &simulated)?;
             let what_if_ends = parts
@@ -220,7 +219,7 @@ impl Environment {
             let end =
                 |simulated: &SimulatedRun| simulated.ends.get(&id).copied().unwrap_or_default();
             let expected = end(simulated);
-            let mut ends = Vec::from_iter(samples.iter().map(end));
+            let mut ends: Vec<_> = samples.iter().map(end).collect();
             ends.sort_unstable();
             let decile =
                 |tenths: usize| ends.get(ends.len() * tenths / 10).copied().unwrap_or(expected);
@@ -236,8 +235,8 @@ impl Environment {
 
     /// The lower bound on a target's duration on its clusters. A group that may overlap counts as a parallel one.
     fn target_lower_bound(&self, scenario: &Scenario, id: TargetId) -> Duration {
-        let sizes =
-            Vec::from_iter(clusters_of(scenario, id).map(|cluster| scenario.slots(cluster)));
+        let sizes: Vec<_> =
+            clusters_of(scenario, id).map(|cluster| scenario.slots(cluster)).collect();
         let overlapping = self.hints.get(&id).and_then(|hints| hints.overlapping);
         let mut plan = scenario.targets[id.0 as usize].plan.clone();
         plan.groups.iter_mut().for_each(|group| group.serial &= Some(group.id) != overlapping);
@@ -404,8 +403,8 @@ fn critical_path(simulated: &SimulatedRun, id: TargetId) -> Vec<GroupExecution> 
         .collect();
     let parallel = || executions().filter(in_last_session).filter(|execution| !execution.serial);
     let last_process = parallel().max_by_key(|execution| execution.to).map(|last| last.process);
-    let mut chain =
-        Vec::from_iter(parallel().filter(|execution| Some(execution.process) == last_process));
+    let mut chain: Vec<_> =
+        parallel().filter(|execution| Some(execution.process) == last_process).collect();
     // A group beside them delays the serial ones if it ends last, or if that process had to wait for its slot.
     let beside = executions().find(|execution| {
         execution.is_beside && execution.cluster == last.cluster && !in_last_session(execution)

@@ -25,7 +25,7 @@ pub(crate) fn path_hash(path: &Path) -> u32 {
 /// Removes the oldest finished runs from `directory`, to make space for one new run.
 pub(crate) fn remove_old_runs(directory: &Path, is_finished: impl Fn(&Path) -> bool) {
     let paths = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
-    let mut runs = Vec::from_iter(paths.filter(|path| path.is_dir()));
+    let mut runs: Vec<_> = paths.filter(|path| path.is_dir()).collect();
     // The names start with a timestamp.
     runs.sort();
     for run in runs.iter().rev().skip(KEPT_RUNS - 1).filter(|run| is_finished(run)) {

@@ -49,8 +49,8 @@ pub(crate) async fn engine_run_config(
     suite: &SuiteInvocation<'_>,
 ) -> Result<EngineRunConfig, Error> {
     let SuiteInvocation { package, binary, processes, .. } = *suite;
-    let mut args =
-        Vec::from_iter(suite.coverage_argument("").into_iter().chain(suite.args.clone()));
+    let mut args: Vec<_> =
+        suite.coverage_argument("").into_iter().chain(suite.args.clone()).collect();
     take_switch(&mut args, DRY_RUN_FLAGS);
     let SuiteArguments {
         focus,

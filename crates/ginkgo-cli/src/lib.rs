@@ -96,8 +96,8 @@ pub async fn run(args: &[String], context: GinkgoCliContext<'_>) -> Result<u8, E
 /// otherwise runs the suites.
 async fn dispatch(args: &[String], mut context: GinkgoCliContext<'_>) -> Result<u8, Error> {
     let working_dir = packages::working_directory().or_fail(ErrorKind::Environment)?;
-    let ginkgo_args =
-        Vec::from_iter(args.iter().map(String::as_str).take_while(|arg| *arg != "--"));
+    let ginkgo_args: Vec<_> =
+        args.iter().map(String::as_str).take_while(|arg| *arg != "--").collect();
     if ginkgo_args.first() == Some(&"version") {
         context.print_line(version_line(&working_dir));
         return Ok(0);

@@ -83,7 +83,7 @@ fn collect_packages(
     let visible =
         entries.filter(|entry| !entry.file_name().to_string_lossy().starts_with(['.', '_']));
     let is_dir = |entry: &fs::DirEntry| entry.file_type().is_ok_and(|kind| kind.is_dir());
-    let mut entries = Vec::from_iter(visible.map(|entry| (entry.path(), is_dir(&entry))));
+    let mut entries: Vec<_> = visible.map(|entry| (entry.path(), is_dir(&entry))).collect();
     entries.sort();
     let is_test =
         |(path, is_dir): &&(PathBuf, bool)| !is_dir && path.to_string_lossy().ends_with("_test.go");
@@ -134,8 +134,8 @@ impl Package {
         }
         let files = fs::read_dir(&self.directory).ok()?.flatten().map(|entry| entry.path());
         let files = files.filter(|path| path.to_string_lossy().ends_with("_test.go"));
-        let sources =
-            Vec::from_iter(files.filter_map(|path| read_limited(&path, MAX_SOURCE_BYTES).ok()));
+        let sources: Vec<_> =
+            files.filter_map(|path| read_limited(&path, MAX_SOURCE_BYTES).ok()).collect();
         only_caller_of_run_specs(&String::from_utf8_lossy(&sources.join(&b'\n'))).map(str::to_owned)
     }
 }

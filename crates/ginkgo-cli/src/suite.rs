@@ -125,12 +125,12 @@ pub(crate) fn take_console_settings(args: &mut Vec<String>) -> Result<ConsoleSet
         ("v", Verbosity::Verbose),
         ("vv", Verbosity::VeryVerbose),
     ];
-    let verbosity = match Vec::from_iter(levels.into_iter().filter(|(name, _)| take_flag(name)))[..]
-    {
-        [] => Verbosity::Normal,
-        [(_, level)] => level,
-        _ => return Err(Error::input("expected only one of --succinct, -v, and -vv")),
-    };
+    let verbosity =
+        match levels.into_iter().filter(|(name, _)| take_flag(name)).collect::<Vec<_>>()[..] {
+            [] => Verbosity::Normal,
+            [(_, level)] => level,
+            _ => return Err(Error::input("expected only one of --succinct, -v, and -vv")),
+        };
     Ok(ConsoleSettings {
         verbosity,
         silence_skips: take_flag("silence-skips"),

@@ -332,7 +332,7 @@ impl Catalog {
         groups_to_run: &BTreeSet<SerialIndex>,
     ) -> Result<Vec<String>, ArgvError> {
         let texts = self.serial_texts_to_skip(groups_to_run);
-        let texts = Vec::from_iter(texts.iter().map(String::as_str));
+        let texts: Vec<_> = texts.iter().map(String::as_str).collect();
         if texts.iter().map(|text| text.len()).sum::<usize>() > MAX_ARGUMENT_BYTES {
             return compact_skip_patterns(&self.suite_description, &texts);
         }

@@ -113,7 +113,7 @@ impl SetOperation {
     fn holds(self, key: &str, operands: &BTreeSet<String>, labels: &[String]) -> bool {
         let pairs = labels.iter().filter_map(|label| label.split_once(':'));
         let pairs = pairs.filter(|(label_key, _)| normalize(label_key) == key);
-        let values = BTreeSet::from_iter(pairs.map(|(_, value)| normalize(value)));
+        let values: BTreeSet<_> = pairs.map(|(_, value)| normalize(value)).collect();
         match self {
             Self::IsEmpty => values.is_empty(),
             Self::ContainsAny => !values.is_disjoint(operands),

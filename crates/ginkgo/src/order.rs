@@ -128,9 +128,9 @@ impl<'a> ObservedOrder<'a> {
         let containers = serial_containers(&listed, first_serial);
 
         let all_nodes = parallel.iter().chain(&serial).chain(&containers);
-        let ranks = dense_ranks(&Vec::from_iter(
-            all_nodes.flat_map(|(node, ..)| [*node, node.outermost()]),
-        ));
+        let ranks = dense_ranks(
+            &all_nodes.flat_map(|(node, ..)| [*node, node.outermost()]).collect::<Vec<_>>(),
+        );
         let mut ranks = ranks.into_iter();
         let mut group = |(_, first, length): (Node<'a>, usize, usize)| Group {
             rank: ranks.next().unwrap_or_default(),

@@ -103,7 +103,7 @@ pub fn groups<'a>(
     serial: impl IntoIterator<Item = &'a SpecHeader>,
     stable_pairs: &AdjacentSpecPairs,
 ) -> Vec<Vec<usize>> {
-    let keys = Vec::from_iter(serial.into_iter().map(SpecHeader::key).enumerate());
+    let keys: Vec<_> = serial.into_iter().map(SpecHeader::key).enumerate().collect();
     let chunks = keys.chunk_by(|(_, a), (_, b)| {
         a.text == b.text || stable_pairs.0.contains(&(a.clone(), b.clone()))
     });

@@ -60,13 +60,13 @@ impl GateReport {
         let retired = histories
             .iter()
             .filter(|(_, target)| target.run_file_listing == RunFileListing::Retired);
-        let retired = BTreeSet::from_iter(retired.map(|(name, _)| (*name).to_owned()));
+        let retired: BTreeSet<_> = retired.map(|(name, _)| (*name).to_owned()).collect();
         inconclusive.extend(
             histories.values().filter_map(|target| GateBlocker::from_history(target, grid)),
         );
         let runs = histories.values().flat_map(|target| &target.runs);
         let has_several_names =
-            BTreeSet::from_iter(runs.filter_map(|run| run.run_name.as_ref())).len() > 1;
+            runs.filter_map(|run| run.run_name.as_ref()).collect::<BTreeSet<_>>().len() > 1;
         let gaps = find_coverage_gaps(grid, results, histories, query, notes);
         let mut digest = Digest::from_grid(grid);
         for target in digest.targets.iter_mut().filter(|target| retired.contains(&target.name)) {
@@ -87,7 +87,7 @@ impl GateReport {
                 .stopped_specs_in(&series.name)
                 .into_iter()
                 .filter(|(group, _)| group.is_coverage_loss());
-            let last_runs = BTreeSet::from_iter(lost.map(|(group, _)| &group.last_run));
+            let last_runs: BTreeSet<_> = lost.map(|(group, _)| &group.last_run).collect();
             let baseline =
                 series.runs.iter().position(|header| last_runs.contains(&header.column.run));
             if let Some((baseline, newest)) = baseline.zip(series.newest_finished_index()) {
@@ -124,9 +124,11 @@ impl GateReport {
         let mut stopped = BTreeMap::new();
         let old = self.digest.tests(TestClassification::Old).filter(|(target, test)| {
             let names = || {
-                BTreeSet::from_iter(
-                    self.gaps.stopped_specs_in(&target.name).into_iter().map(|(_, name)| name),
-                )
+                self.gaps
+                    .stopped_specs_in(&target.name)
+                    .into_iter()
+                    .map(|(_, name)| name)
+                    .collect::<BTreeSet<_>>()
             };
             !stopped.entry(&target.name).or_insert_with(names).contains(test.test.as_str())
         });
@@ -156,7 +158,7 @@ fn find_coverage_gaps(
         target.run_file_listing != RunFileListing::Retired
             && !target.runs[0].column.is_stale(&grid.rules, grid.now)
     });
-    let newest = Vec::from_iter(targets.values().map(|target| target.runs[0]));
+    let newest: Vec<_> = targets.values().map(|target| target.runs[0]).collect();
     let timelines = targets.iter().map(|(target, history)| TargetTimeline {
         target,
         runs: history

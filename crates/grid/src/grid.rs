@@ -39,7 +39,7 @@ impl<'a> Grid<'a> {
         let shown = histories.values().filter(|target| {
             query.by.is_none() || target.run_file_listing != RunFileListing::Retired
         });
-        let mut columns = Vec::from_iter(shown.flat_map(|target| &target.runs).copied());
+        let mut columns: Vec<_> = shown.flat_map(|target| &target.runs).copied().collect();
         columns.sort_by_cached_key(|entry| Reverse(entry.column.sort_key()));
         let names = newest_names(results, &columns);
         let mut series: BTreeMap<String, Vec<&'a ColumnResults>> = BTreeMap::new();

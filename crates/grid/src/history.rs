@@ -76,8 +76,8 @@ struct JobTimes<'a>(BTreeMap<&'a String, Timestamp>);
 
 impl<'a> JobTimes<'a> {
     fn new(results: &'a Results) -> Self {
-        let mut all_runs =
-            Vec::from_iter(results.history().filter_map(|run| run.metadata.as_ref()));
+        let mut all_runs: Vec<_> =
+            results.history().filter_map(|run| run.metadata.as_ref()).collect();
         all_runs.sort_by_key(|run| Reverse(run.created));
         Self(
             all_runs
@@ -147,7 +147,7 @@ fn is_upgraded(newest: &Column, all_runs: &[&ColumnResults]) -> bool {
     let Some(own) = release(newest) else { return false };
     let (later, earlier): (Vec<&Column>, Vec<_>) =
         all_runs.iter().map(|run| &run.column).partition(|column| column.started > newest.started);
-    let known = BTreeSet::from_iter(earlier.into_iter().filter_map(release));
+    let known: BTreeSet<_> = earlier.into_iter().filter_map(release).collect();
     later
         .into_iter()
         .filter_map(release)

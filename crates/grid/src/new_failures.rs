@@ -57,8 +57,8 @@ pub(crate) fn group_new_failures(
     let new: NewFailures<'_> =
         tests.filter(|(_, test)| test.kind <= TestClassification::New).collect();
     let newest = grid.series.iter().filter(|series| !series.is_stale);
-    let newest =
-        Vec::from_iter(newest.filter_map(|series| Some((series, series.newest_finished_index()?))));
+    let newest: Vec<_> =
+        newest.filter_map(|series| Some((series, series.newest_finished_index()?))).collect();
     let mut shown = BTreeSet::new();
     for (series, run) in &newest {
         let failed = series.tests.iter().filter(|row| row.outcome_at(*run) == CellOutcome::Failed);
@@ -75,9 +75,11 @@ pub(crate) fn group_new_failures(
     let mut groups = Vec::new();
     for group in &comparison.groups {
         let digests = |spec: &FailingSpec| {
-            Vec::from_iter(group.failing.iter().filter_map(|target| {
-                new.get(&(&**target, (&*spec.spec, spec.occurrence))).copied()
-            }))
+            group
+                .failing
+                .iter()
+                .filter_map(|target| new.get(&(&**target, (&*spec.spec, spec.occurrence))).copied())
+                .collect::<Vec<_>>()
         };
         // Tests with the same message may have been failing for different numbers of runs. A cause keeps them together.
         let mut parts: BTreeMap<_, Vec<FailingSpec>> = BTreeMap::new();
@@ -89,7 +91,7 @@ pub(crate) fn group_new_failures(
             }
         }
         for specs in parts.into_values() {
-            let digests = Vec::from_iter(specs.iter().flat_map(digests));
+            let digests: Vec<_> = specs.iter().flat_map(digests).collect();
             groups.push(new_group(group, specs, &digests, has_several_targets));
         }
     }
@@ -104,7 +106,7 @@ fn new_group(
     has_several_targets: bool,
 ) -> NewFailureGroup {
     let sentences = describe_explanation(group);
-    let streaks = BTreeSet::from_iter(digests.iter().map(|test| test.failures));
+    let streaks: BTreeSet<_> = digests.iter().map(|test| test.failures).collect();
     NewFailureGroup {
         cause: group.cause.clone(),
         explanation: has_several_targets.then_some(sentences.headline),

@@ -130,9 +130,8 @@ impl KnownFailureNotes {
 
     /// The line numbers of the notes that match no test in these results.
     pub fn unmatched_lines(&self, results: &Results) -> Vec<usize> {
-        let mut unused = Vec::from_iter(
-            self.known_failures.iter().chain(self.fixed.iter().map(|(_, note)| note)),
-        );
+        let mut unused: Vec<_> =
+            self.known_failures.iter().chain(self.fixed.iter().map(|(_, note)| note)).collect();
         let mut seen: BTreeMap<_, BTreeSet<TextId>> = BTreeMap::new();
         for run in results.history() {
             let identity =
@@ -144,7 +143,7 @@ impl KnownFailureNotes {
                 unused.retain(|note| note.matching_tests(&tests, &identity).is_empty());
             }
         }
-        BTreeSet::from_iter(unused.iter().map(|note| note.line)).into_iter().collect()
+        unused.iter().map(|note| note.line).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// Each known-failure note that applies to a target, with the indices of the tests that it matches.

@@ -22,9 +22,8 @@ impl Renames {
 /// if their names differ only in words with digits. They are also paired if they have the same source line, unless both
 /// failed with different messages. `runs` is sorted newest first.
 pub(crate) fn detect_renames(runs: &[&ColumnResults], results: &Results) -> Renames {
-    let runs = Vec::from_iter(
-        runs.iter().filter(|run| run.metadata.is_some() && specs(run).next().is_some()),
-    );
+    let runs: Vec<_> =
+        runs.iter().filter(|run| run.metadata.is_some() && specs(run).next().is_some()).collect();
     let mut renames = Renames::default();
     let mut later_names = BTreeSet::new();
     for (new, old) in runs.iter().zip(runs.iter().skip(1)) {
@@ -33,9 +32,9 @@ pub(crate) fn detect_renames(runs: &[&ColumnResults], results: &Results) -> Rena
         removed_and_added[0].retain(|cell| !later_names.contains(&cell.test));
         let by_name = take_pairs(&mut removed_and_added, |cell| {
             let words = results.text(cell.test).split_whitespace();
-            Vec::from_iter(
-                words.filter(|word| !word.contains(|character: char| character.is_ascii_digit())),
-            )
+            words
+                .filter(|word| !word.contains(|character: char| character.is_ascii_digit()))
+                .collect::<Vec<_>>()
         });
         let masked = |failure: Failure| mask_variable_parts(results.text(failure.message));
         let by_line = take_pairs(&mut removed_and_added, |cell| cell.location).into_iter();
@@ -62,14 +61,13 @@ fn specs(run: &ColumnResults) -> impl Iterator<Item = &Cell> {
 
 /// The specs of `run` that `other` does not list at all: not as selected, filtered, or pending.
 fn only_in<'a>(run: &'a ColumnResults, other: &ColumnResults, results: &Results) -> Vec<&'a Cell> {
-    let selected = BTreeSet::from_iter(specs(other).map(|cell| cell.test));
-    let mut unique = Vec::from_iter(specs(run).filter(|cell| !selected.contains(&cell.test)));
+    let selected: BTreeSet<_> = specs(other).map(|cell| cell.test).collect();
+    let mut unique: Vec<_> = specs(run).filter(|cell| !selected.contains(&cell.test)).collect();
     if !unique.is_empty() {
-        let excluded = BTreeSet::from_iter(
-            [other.filtered, other.pending]
-                .into_iter()
-                .flat_map(|names| unpack_names(results.text(names))),
-        );
+        let excluded: BTreeSet<_> = [other.filtered, other.pending]
+            .into_iter()
+            .flat_map(|names| unpack_names(results.text(names)))
+            .collect();
         unique.retain(|cell| !excluded.contains(results.text(cell.test)));
     }
     unique

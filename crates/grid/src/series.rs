@@ -217,9 +217,8 @@ fn recent_run_count(runs: &[ColumnHeader<'_>], limit: usize) -> usize {
 /// The names that several specs have, but not equally many in all runs. Their numbers may mean other specs in each run.
 fn renumbered_names(runs: &[Vec<&ColumnResults>]) -> BTreeSet<TextId> {
     let cells = || runs.iter().flatten().map(|entry| &entry.cells);
-    let shared = BTreeSet::from_iter(
-        cells().flatten().filter(|cell| cell.occurrence > 1).map(|cell| cell.test),
-    );
+    let shared: BTreeSet<_> =
+        cells().flatten().filter(|cell| cell.occurrence > 1).map(|cell| cell.test).collect();
     let mut highest = BTreeMap::new();
     let groups = cells()
         .filter(|_| !shared.is_empty())

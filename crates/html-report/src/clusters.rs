@@ -65,24 +65,27 @@ impl ClusterBreakdown {
         let targets = run.targets.iter().zip(&results.targets);
         let targets = targets
             .filter(|(target, _)| target.sessions.iter().all(|session| session.reports.is_some()));
-        let breakdowns = Vec::from_iter(targets.map(|(target, results)| {
-            let mut seen = BTreeSet::new();
-            let names = target.clusters.iter().filter(|name| seen.insert(*name));
-            let mut clusters =
-                Vec::from_iter(names.map(|name| ClusterRow::for_cluster(name, target, results)));
-            if let Some(unchecked) = unchecked {
-                let name = run.target_round(target).target;
-                share_skips(
-                    &mut clusters,
-                    target,
-                    unchecked.iter().filter(|skips| skips.target == name),
+        let breakdowns: Vec<_> = targets
+            .map(|(target, results)| {
+                let mut seen = BTreeSet::new();
+                let names = target.clusters.iter().filter(|name| seen.insert(*name));
+                let mut clusters = Vec::from_iter(
+                    names.map(|name| ClusterRow::for_cluster(name, target, results)),
                 );
-            }
-            let counts = results.counts();
-            let counted: u32 = clusters.iter().map(|row| row.failed + row.skipped).sum();
-            let has_repeats = counted > counts.failed + counts.lost + counts.skipped;
-            Self { target: target.name.clone(), clusters, has_repeats }
-        }));
+                if let Some(unchecked) = unchecked {
+                    let name = run.target_round(target).target;
+                    share_skips(
+                        &mut clusters,
+                        target,
+                        unchecked.iter().filter(|skips| skips.target == name),
+                    );
+                }
+                let counts = results.counts();
+                let counted: u32 = clusters.iter().map(|row| row.failed + row.skipped).sum();
+                let has_repeats = counted > counts.failed + counts.lost + counts.skipped;
+                Self { target: target.name.clone(), clusters, has_repeats }
+            })
+            .collect();
         if breakdowns.iter().any(Self::has_several_clusters) { breakdowns } else { Vec::new() }
     }
 

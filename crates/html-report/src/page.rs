@@ -49,8 +49,8 @@ pub fn render_report(run: &ReportInput) -> String {
     let ReportInput { summary, plugins, by_cluster, .. } = run;
     let causes = run.results.failure_groups();
     let targets = &run.results.targets;
-    let ran =
-        Vec::from_iter(targets.iter().map(|target| executions(target, MAX_LINKS / targets.len())));
+    let ran: Vec<_> =
+        targets.iter().map(|target| executions(target, MAX_LINKS / targets.len())).collect();
     let mut links = FailureLinks::new();
     for Failure { target, test, .. } in
         causes.iter().flat_map(|group| &group.failures).take(MAX_LINKS)

@@ -180,7 +180,7 @@ fn content_security_policy(style: &str, scripts: &[&str], allows_server_requests
     } else {
         "form-action 'none'"
     };
-    let scripts = Vec::from_iter(scripts.iter().map(|script| digest(script))).join(" ");
+    let scripts = scripts.iter().map(|script| digest(script)).collect::<Vec<_>>().join(" ");
     format!(
         "default-src 'none'; style-src {}; script-src {scripts}; base-uri 'none'; {requests}",
         digest(style)

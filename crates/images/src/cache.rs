@@ -55,7 +55,7 @@ impl SuiteCache {
         });
         let names_in = |dir: PathBuf| {
             let names = fs::read_to_string(dir.join(NAMES_FILE)).unwrap_or_default();
-            Vec::from_iter(names.lines().map(|name| (name.to_owned(), dir.clone())))
+            names.lines().map(|name| (name.to_owned(), dir.clone())).collect::<Vec<_>>()
         };
         entries.flat_map(|entry| names_in(entry.path())).collect()
     }
@@ -89,7 +89,7 @@ impl SuiteCache {
                 names.iter().filter(|(other, other_dir)| other != name && other_dir == outdated);
             fs::write(
                 outdated.join(NAMES_FILE),
-                String::from_iter(kept.map(|(name, _)| format!("{name}\n"))),
+                kept.map(|(name, _)| format!("{name}\n")).collect::<String>(),
             )?;
         }
         Ok(())

@@ -61,7 +61,7 @@ impl LayoutImage {
     /// conformance image names under [`PLACEHOLDER_REGISTRY`].
     pub(crate) fn full_names(&self) -> Vec<String> {
         let is_full = |name: &&String| name.contains('/') && names::parse_image(name).is_ok();
-        let full = Vec::from_iter(self.names.iter().filter(is_full).cloned());
+        let full: Vec<_> = self.names.iter().filter(is_full).cloned().collect();
         if !full.is_empty() {
             return full;
         }
@@ -141,7 +141,8 @@ impl ImageLayout {
     }
 
     fn missing_suite_error(&self, tag: &str) -> ImageError {
-        let mut names = Vec::from_iter(self.images.iter().filter_map(|image| image.names.first()));
+        let mut names: Vec<_> =
+            self.images.iter().filter_map(|image| image.names.first()).collect();
         if names.iter().any(|name| possible_suite_tag(name).is_some()) {
             names.retain(|name| possible_suite_tag(name).is_some());
         }

@@ -22,7 +22,7 @@ pub(crate) fn choose_tag<'a, T>(
         |tag: &str| release_from_tag(tag).is_some_and(|release| release.to_string() == requested);
     let numbers = |tag: &str| {
         let parts = tag.split(|c: char| !c.is_ascii_digit());
-        Vec::from_iter(parts.filter_map(|part| part.parse::<u64>().ok()))
+        parts.filter_map(|part| part.parse::<u64>().ok()).collect::<Vec<_>>()
     };
     let fitting = candidates.filter(|(tag, _)| *tag == requested || is_build(tag));
     fitting.max_by_key(|(tag, _)| (*tag == requested, numbers(tag)))

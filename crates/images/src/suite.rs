@@ -201,7 +201,7 @@ pub async fn fallback_patch_release(
                 .collect()
         }
     };
-    let releases = Vec::from_iter(tags.iter().filter_map(|tag| release_from_tag(tag)));
+    let releases: Vec<_> = tags.iter().filter_map(|tag| release_from_tag(tag)).collect();
     if has_exact_version && releases.contains(&requested) {
         return Ok(None);
     }

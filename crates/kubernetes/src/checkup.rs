@@ -159,7 +159,7 @@ impl FinishedCheckup {
                 todo: need.advice.clone(),
             })
         };
-        let mut findings = Vec::from_iter(unmet.iter().filter_map(finding));
+        let mut findings: Vec<_> = unmet.iter().filter_map(finding).collect();
         let has_fault =
             has_other_fault || findings.iter().any(|finding| finding.severity == Severity::Error);
         if let Some(why) = unchecked.values().next().filter(|_| !has_fault) {

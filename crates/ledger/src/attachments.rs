@@ -70,7 +70,7 @@ impl Ledger {
     /// The log indexes of the attachments of a target or of the whole run, in ascending order.
     pub fn attachment_log_indexes(&self, run: &RunId, target: Option<TargetId>) -> Vec<u64> {
         let matching = self.attached_to(run).filter(|(key, _)| key.target() == target);
-        let mut entries = Vec::from_iter(matching.map(|(_, slot)| slot.index));
+        let mut entries: Vec<_> = matching.map(|(_, slot)| slot.index).collect();
         entries.sort_unstable();
         entries
     }

@@ -228,7 +228,7 @@ fn add_interrupted_nodes(
     reported: &mut BTreeMap<PayloadRef, (ProcessId, MergedEntry)>,
 ) {
     let sessions = run.sessions.values().filter(|session| session.target == target);
-    let last = BTreeMap::from_iter(sessions.map(|session| (session.cluster, session)));
+    let last: BTreeMap<_, _> = sessions.map(|session| (session.cluster, session)).collect();
     for (&process, nodes) in last.values().flat_map(|session| &session.nodes) {
         for payload in nodes.values().filter(|node| node.is_provisional()).map(|node| node.payload)
         {

@@ -87,8 +87,8 @@ impl Ledger {
     /// All runs, by id.
     pub fn runs(&self) -> Vec<RunSummary> {
         let packed = self.packed_runs.values().map(|run| run.summary.clone());
-        let mut runs =
-            Vec::from_iter(packed.chain(self.runs.values().map(|run| RunSummary::of(run))));
+        let mut runs: Vec<_> =
+            packed.chain(self.runs.values().map(|run| RunSummary::of(run))).collect();
         runs.sort_by(|a, b| a.entry.run.cmp(&b.entry.run));
         runs
     }

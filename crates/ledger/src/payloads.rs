@@ -11,9 +11,12 @@ impl Ledger {
     pub fn payload_log_indexes(&self, range: impl RangeBounds<u64>) -> Vec<u64> {
         let from_start = (range.start_bound().cloned(), Bound::Unbounded);
         let is_in_range = |index: &u64| range.contains(index);
-        let mut indexes = Vec::from_iter(
-            self.runs.values().flat_map(|run| self.referenced_log_indexes(run)).filter(is_in_range),
-        );
+        let mut indexes: Vec<_> = self
+            .runs
+            .values()
+            .flat_map(|run| self.referenced_log_indexes(run))
+            .filter(is_in_range)
+            .collect();
         for (id, run) in &self.packed_runs {
             indexes.extend(self.all_attachment_log_indexes(id).filter(is_in_range));
             if from_start.contains(&run.last_payload) {

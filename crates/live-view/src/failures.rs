@@ -117,9 +117,10 @@ impl<'a> Failures<'a> {
     ) -> Self {
         let has_several = |target: &TargetRun| {
             let attempts = target.tests.iter().flat_map(|test| &test.attempts);
-            BTreeSet::from_iter(attempts.filter_map(|attempt| attempt.cluster.as_ref())).len() > 1
+            attempts.filter_map(|attempt| attempt.cluster.as_ref()).collect::<BTreeSet<_>>().len()
+                > 1
         };
-        let mut several_clusters = Vec::from_iter(results.targets.iter().map(has_several));
+        let mut several_clusters: Vec<_> = results.targets.iter().map(has_several).collect();
         for (flag, target) in several_clusters
             .iter_mut()
             .zip(summary.record.iter().flat_map(|record| &record.targets))
@@ -167,9 +168,9 @@ impl<'a> Failures<'a> {
     pub fn blocks(&self) -> Vec<Block> {
         let groups = self.groups();
         let interrupted = self.summary.counts().interrupted as usize;
-        let failed = Vec::from_iter(BTreeSet::from_iter(
-            rerunnable(self.results).map(|test| test.name.as_str()),
-        ));
+        let failed = Vec::from_iter(
+            rerunnable(self.results).map(|test| test.name.as_str()).collect::<BTreeSet<_>>(),
+        );
         let cards = groups.iter().map(|group| self.card(group, &failed));
         let mut blocks = vec![Block::Section(
             "failures",
@@ -184,19 +185,23 @@ impl<'a> Failures<'a> {
             );
             blocks.push(Block::Paragraph(Role::Warn, Phrase::words(words)));
         }
-        let flakes = Vec::from_iter(self.results.flakes().map(|(target, test)| {
-            let mut notes = Vec::from_iter(
-                self.has_several_targets()
-                    .then(|| format!("in {}", self.results.targets[target].name)),
-            );
-            notes.extend(test.attempts.iter().flat_map(attempt_notes));
-            Item {
-                label: Some((State::Flaky, "flaky".to_owned())),
-                text: test.title(),
-                link: self.link(target, test),
-                notes,
-            }
-        }));
+        let flakes: Vec<_> = self
+            .results
+            .flakes()
+            .map(|(target, test)| {
+                let mut notes = Vec::from_iter(
+                    self.has_several_targets()
+                        .then(|| format!("in {}", self.results.targets[target].name)),
+                );
+                notes.extend(test.attempts.iter().flat_map(attempt_notes));
+                Item {
+                    label: Some((State::Flaky, "flaky".to_owned())),
+                    text: test.title(),
+                    link: self.link(target, test),
+                    notes,
+                }
+            })
+            .collect();
         let title = format!("{} passed after a failed attempt", count(flakes.len(), "spec"));
         blocks.push(Block::Section("flakes", title, vec![Block::List(flakes)]));
         if let Some(commands) = self.commands.filter(|_| !failed.is_empty()) {
@@ -224,19 +229,18 @@ impl<'a> Failures<'a> {
             let (specs, nodes): (Vec<_>, Vec<_>) =
                 tests.into_iter().partition(|failure| failure.test.role == TestRole::Test);
             let distinct = |failures: &[&Failure<'_>]| {
-                BTreeSet::from_iter(failures.iter().map(|failure| failure.test.id())).len()
+                failures.iter().map(|failure| failure.test.id()).collect::<BTreeSet<_>>().len()
             };
             let numbers = [
                 (distinct(&specs), "spec"),
                 (distinct(&nodes), "suite node"),
                 (processes.len(), "suite process"),
             ];
-            let numbers = Vec::from_iter(
-                numbers
-                    .into_iter()
-                    .filter(|(number, _)| *number > 0)
-                    .map(|(number, noun)| count(number, noun)),
-            );
+            let numbers: Vec<_> = numbers
+                .into_iter()
+                .filter(|(number, _)| *number > 0)
+                .map(|(number, noun)| count(number, noun))
+                .collect();
             // The table of targets counts a failure once in each.
             let total = FailureCounter::default()
                 .count_new(failures().filter(|failure| ending(failure) == word).copied());
@@ -245,7 +249,10 @@ impl<'a> Failures<'a> {
             (!numbers.is_empty())
                 .then(|| format!("{} {word}{}", numbers.join(", "), total.unwrap_or_default()))
         };
-        Vec::from_iter(["failed", "lost", "interrupted"].into_iter().filter_map(describe))
+        ["failed", "lost", "interrupted"]
+            .into_iter()
+            .filter_map(describe)
+            .collect::<Vec<_>>()
             .join(", ")
     }
 
@@ -319,8 +326,8 @@ impl<'a> Failures<'a> {
     pub(crate) fn whereabouts(&self, failures: &[Failure<'_>]) -> Vec<String> {
         let targets = &self.results.targets;
         let Failure { test, attempt, .. } = failures[0];
-        let names = BTreeSet::from_iter(failures.iter().map(|failure| failure.target));
-        let names = Vec::from_iter(names.into_iter().map(|index| targets[index].name.as_str()));
+        let names: BTreeSet<_> = failures.iter().map(|failure| failure.target).collect();
+        let names: Vec<_> = names.into_iter().map(|index| targets[index].name.as_str()).collect();
         let failing = targets
             .iter()
             .filter(|target| target.test(test.id()).is_some_and(Test::has_failed))
@@ -341,14 +348,17 @@ impl<'a> Failures<'a> {
             .iter()
             .filter(|failure| self.several_clusters[failure.target])
             .flat_map(|failure| match failure.test.role {
-                TestRole::Test => Vec::from_iter(
-                    failure.test.attempts.iter().filter(|attempt| attempt.is_unsuccessful()),
-                ),
+                TestRole::Test => failure
+                    .test
+                    .attempts
+                    .iter()
+                    .filter(|attempt| attempt.is_unsuccessful())
+                    .collect::<Vec<_>>(),
                 _ => vec![failure.attempt],
             });
-        let clusters = Vec::from_iter(BTreeSet::from_iter(
-            attempts.filter_map(|attempt| attempt.cluster.as_deref()),
-        ));
+        let clusters = Vec::from_iter(
+            attempts.filter_map(|attempt| attempt.cluster.as_deref()).collect::<BTreeSet<_>>(),
+        );
         in_targets
             .into_iter()
             .chain((!clusters.is_empty()).then(|| format!("on cluster {}", clusters.join(", "))))
@@ -399,9 +409,8 @@ impl<'a> Failures<'a> {
                 Phrase::words(format!("{prefix}the spec spent ")).quote(step),
             ));
         }
-        let entries = Vec::from_iter(
-            attempt.text.iter().flat_map(|text| &text.entries).map(ToString::to_string),
-        );
+        let entries: Vec<_> =
+            attempt.text.iter().flat_map(|text| &text.entries).map(ToString::to_string).collect();
         blocks.extend(
             (!entries.is_empty())
                 .then(|| Block::Details("Report entries".to_owned(), entries.join("\n"))),

@@ -44,8 +44,8 @@ pub fn summary_markdown(summary: &Summary<'_>, report: &HtmlReport, commands: &C
             Phrase::words("not everything ran in ").quote(target).and(": ").quote(cause),
         ));
     }
-    let targets =
-        Vec::from_iter(targets_table(summary).iter().map(|line| line.paint(Style::PLAIN)));
+    let targets: Vec<_> =
+        targets_table(summary).iter().map(|line| line.paint(Style::PLAIN)).collect();
     blocks.push(Block::Details(String::new(), targets.join("\n")));
     if let Some(run) = &summary.record {
         blocks.extend(setup_blocks(run, &report.results));
@@ -88,7 +88,7 @@ pub fn job_annotations(summary: &Summary<'_>, report: &HtmlReport) -> String {
         let lines = cause.proof.iter().chain([&cause.advice]).map(|line| escape_and_fit(line));
         Some((escape_and_fit(&title), Vec::from_iter(lines).join("\n")))
     });
-    let mut failing = Vec::from_iter(groups.iter().flat_map(FailureGroup::by_test));
+    let mut failing: Vec<_> = groups.iter().flat_map(FailureGroup::by_test).collect();
     failing.sort_by_key(|failures| known_failures().any(|note| note.spec == failures[0].test.name));
     let failing = failing.into_iter().map(|of_test| {
         let Failure { test, attempt, .. } = of_test[0];
@@ -104,8 +104,8 @@ pub fn job_annotations(summary: &Summary<'_>, report: &HtmlReport) -> String {
         lines.extend(failures.whereabouts(of_test));
         (escape_and_fit(&test.title()), sanitize_lines(&lines.join("\n")))
     });
-    let mut annotations =
-        Vec::from_iter(causes.chain(incomplete).chain(failing).take(MAX_ANNOTATIONS));
+    let mut annotations: Vec<_> =
+        causes.chain(incomplete).chain(failing).take(MAX_ANNOTATIONS).collect();
     if annotations.is_empty() && summary.verdict != Some(Verdict::Passed) {
         let record = summary.record.as_ref();
         let have_tests_passed = record.is_some_and(|run| run.verdict == Some(Verdict::Passed));

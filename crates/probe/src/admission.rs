@@ -43,7 +43,7 @@ pub struct AdmissionChange {
 /// The fields that admission added to a pod or ConfigMap. The object needs its `managedFields`.
 pub fn added_fields(object: &Value) -> Vec<AdmissionChange> {
     let managers = json_items(&object["metadata"]["managedFields"]);
-    let owners = Vec::from_iter(managers.iter().map(|manager| &manager["fieldsV1"]));
+    let owners: Vec<_> = managers.iter().map(|manager| &manager["fieldsV1"]).collect();
     let mut changes = Vec::new();
     // With server-side apply, defaulted fields have no owner either, so they cannot be told from admission's changes.
     if managers.is_empty() || managers.iter().any(|manager| manager["operation"] == "Apply") {
@@ -78,13 +78,12 @@ pub fn unmet_needs(object: &str, changes: &[AdmissionChange]) -> Vec<UnmetNeed> 
     let mut remaining = Vec::from_iter(changes);
     let mut violations = Vec::new();
     for need in NEEDS.iter() {
-        let matching = Vec::from_iter(
-            remaining.extract_if(.., |change| need.protected_fields.is_match(&change.field)),
-        );
+        let matching: Vec<_> = remaining
+            .extract_if(.., |change| need.protected_fields.is_match(&change.field))
+            .collect();
         if !matching.is_empty() {
-            let descriptions = Vec::from_iter(
-                matching.iter().take(MAX_LISTED_CHANGES).map(|change| change.describe()),
-            );
+            let descriptions: Vec<_> =
+                matching.iter().take(MAX_LISTED_CHANGES).map(|change| change.describe()).collect();
             let names =
                 matching.iter().filter_map(|change| change.name()).map(str::to_owned).collect();
             violations.push(UnmetNeed {

@@ -151,9 +151,8 @@ fn describe_evidence(
             && check.path.from == *from
             && check.outcome == Outcome::Failed
     };
-    let unresponsive_nodes = Vec::from_iter(
-        observations.checks.iter().filter(is_unanswered).map(|check| &check.path.to),
-    );
+    let unresponsive_nodes: Vec<_> =
+        observations.checks.iter().filter(is_unanswered).map(|check| &check.path.to).collect();
     let servers = format!("no answer from its server on {}", abbreviated_list(&unresponsive_nodes));
     let mut parts = vec![most_detailed.said.as_str()];
     let other_request =
@@ -226,7 +225,7 @@ fn describe_undecided(observations: &Observations, is_skipped: bool) -> Vec<Stri
     }
     let describe_component = |(component, causes): (&str, Vec<&Observation>)| {
         let nodes: BTreeSet<&str> = causes.iter().map(|check| blamed_node(&check.path)).collect();
-        let nodes = Vec::from_iter(nodes.into_iter().filter(|node| !node.is_empty()));
+        let nodes: Vec<_> = nodes.into_iter().filter(|node| !node.is_empty()).collect();
         let location = if nodes.is_empty() {
             String::new()
         } else {

@@ -24,7 +24,7 @@ pub(crate) struct FaultLocation {
 
 pub(crate) fn abbreviated_list(names: &[impl Display]) -> String {
     let listed =
-        Vec::from_iter(names.iter().take(MAX_LISTED_NAMES).map(ToString::to_string)).join(", ");
+        names.iter().take(MAX_LISTED_NAMES).map(ToString::to_string).collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(MAX_LISTED_NAMES) {
         0 => listed,
         more => format!("{listed}, and {more} more"),
@@ -53,10 +53,12 @@ impl FaultLocation {
         let is_in_every_failure = |node: &&str| {
             paths().all(|path| is_pod_to_pod(&path) && (path.from == *node || path.to == *node))
         };
-        if let [isolated] = Vec::from_iter(nodes.iter().copied().filter(is_in_every_failure))[..] {
+        if let [isolated] =
+            nodes.iter().copied().filter(is_in_every_failure).collect::<Vec<_>>()[..]
+        {
             nodes = BTreeSet::from([isolated]);
         }
-        let mut nodes = Vec::from_iter(nodes.into_iter().map(str::to_owned));
+        let mut nodes: Vec<_> = nodes.into_iter().map(str::to_owned).collect();
         let is_everywhere = nodes.len() == observations.nodes.len() && nodes.len() > 1;
         let node_list = if is_everywhere {
             format!("any node ({})", abbreviated_list(&nodes))

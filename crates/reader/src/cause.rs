@@ -112,9 +112,8 @@ pub(crate) fn add_recorded(run: &mut Run, recorded: &[RecordedCause]) {
             .flat_map(|(target, specs)| specs.iter().map(move |spec| (Some(target), spec)));
         for (target, spec) in anywhere.chain(by_target) {
             let failed = failures.get_mut(spec.as_str()).into_iter().flatten();
-            let mut failed = Vec::from_iter(
-                failed.filter(|(name, _)| target.is_none_or(|target| target == name)),
-            );
+            let mut failed: Vec<_> =
+                failed.filter(|(name, _)| target.is_none_or(|target| target == name)).collect();
             if let [(_, attempt)] = &mut failed[..]
                 && attempt.cause.as_ref().is_none_or(|found| found.proof.is_empty())
             {

@@ -331,7 +331,7 @@ fn group_by_target(
     is_one_target: bool,
 ) -> BTreeMap<String, (Vec<String>, DirectoryResults)> {
     let builds = directories.iter().filter(|(_, directory)| directory.is_one_target());
-    let builds = Vec::from_iter(builds.map(|(path, _)| path.clone()));
+    let builds: Vec<_> = builds.map(|(path, _)| path.clone()).collect();
     let mut groups: BTreeMap<String, (Vec<String>, DirectoryResults)> = BTreeMap::new();
     for (path, mut directory) in directories {
         // Ginkgo's JSON report has all the data of the JUnit file beside it, so an unreadable JUnit file does not
@@ -344,7 +344,9 @@ fn group_by_target(
         let key = match builds.iter().find(|build| Path::new(&path).starts_with(build)) {
             _ if is_one_target => String::new(),
             Some(build) => build.clone(),
-            None => Vec::from_iter(path.split('/').filter(|part| !is_generic_dir(part))).join("/"),
+            None => {
+                path.split('/').filter(|part| !is_generic_dir(part)).collect::<Vec<_>>().join("/")
+            }
         };
         let (paths, group) = groups.entry(key).or_default();
         paths.push(path);

@@ -95,7 +95,7 @@ impl ExportRecord {
             recorded: target.recorded.clone(),
             filters: target.roster.filters.clone(),
             failures: failures.collect(),
-            passed_plugin_tests: Vec::from_iter(passed.map(|test| test.name.clone())),
+            passed_plugin_tests: passed.map(|test| test.name.clone()).collect(),
         }
     }
 

@@ -126,7 +126,7 @@ pub(crate) fn result_files_under(
     warnings: &mut Vec<Warning>,
 ) -> Result<Vec<PathBuf>, ReadError> {
     let mut files = [top.files, top.archives].concat();
-    let mut pending = Vec::from_iter(top.directories.into_iter().map(|path| (path, 1)));
+    let mut pending: Vec<_> = top.directories.into_iter().map(|path| (path, 1)).collect();
     while let Some((directory, depth)) = pending.pop() {
         let listing = list_directory(&directory, depth, warnings)?;
         files.extend(listing.files.into_iter().chain(listing.archives));

@@ -121,7 +121,7 @@ impl Run {
                 }
             }
         }
-        let mut groups = Vec::from_iter(by_key.into_values().map(FailureGroup::new));
+        let mut groups: Vec<_> = by_key.into_values().map(FailureGroup::new).collect();
         groups.sort_by_key(|group| {
             let rank = match group.key {
                 GroupKey::Cause(_) => (0, None),
@@ -176,10 +176,13 @@ pub fn group_by_reason<'a>(specs: impl Iterator<Item = (&'a str, &'a str)>) -> V
     for (name, reason) in specs {
         similar.entry(mask_variable_parts(reason)).or_default().push((name, reason));
     }
-    let mut groups = Vec::from_iter(similar.into_values().map(|specs| SkippedSpecs {
-        reason: representative_reason(specs.iter().map(|(_, reason)| *reason)),
-        specs: specs.iter().map(|(name, _)| (*name).to_owned()).collect(),
-    }));
+    let mut groups: Vec<_> = similar
+        .into_values()
+        .map(|specs| SkippedSpecs {
+            reason: representative_reason(specs.iter().map(|(_, reason)| *reason)),
+            specs: specs.iter().map(|(name, _)| (*name).to_owned()).collect(),
+        })
+        .collect();
     groups.sort_by_key(|group| Reverse(group.specs.len()));
     groups
 }

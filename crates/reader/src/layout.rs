@@ -65,9 +65,8 @@ pub(crate) fn infer_names(path: &Path, root: &Path) -> InferredNames {
             run_level
         };
     let run_level = run_level.unwrap_or(deepest_named.min(root_level));
-    let target_parts = Vec::from_iter(
-        (deepest_named..run_level).rev().filter(|level| !is_generic(*level)).map(name),
-    );
+    let target_parts: Vec<_> =
+        (deepest_named..run_level).rev().filter(|level| !is_generic(*level)).map(name).collect();
     let (target, job) = if target_parts.is_empty() {
         (name(run_level + 1), None)
     } else {

@@ -113,21 +113,25 @@ impl Likeness {
         if distinct.len() < 2 {
             return Self::Same;
         }
-        if BTreeSet::from_iter(distinct.keys().map(|message| mask_variable_parts(message))).len()
+        if distinct
+            .keys()
+            .map(|message| mask_variable_parts(message))
+            .collect::<BTreeSet<_>>()
+            .len()
             > 1
         {
             return Self::Different;
         }
-        let numbers = Vec::from_iter(distinct.keys().map(|message| numbers_in(message)));
+        let numbers: Vec<_> = distinct.keys().map(|message| numbers_in(message)).collect();
         let varies =
             |index: usize| numbers.iter().any(|other| other.get(index) != numbers[0].get(index));
-        let varying = Vec::from_iter((0..numbers[0].len()).filter(|index| varies(*index)));
+        let varying: Vec<_> = (0..numbers[0].len()).filter(|index| varies(*index)).collect();
         let mut values: BTreeMap<String, usize> = BTreeMap::new();
         for (numbers, times) in
             numbers.iter().zip(distinct.values()).filter(|_| !varying.is_empty())
         {
-            let value =
-                Vec::from_iter(varying.iter().filter_map(|index| numbers.get(*index).copied()));
+            let value: Vec<_> =
+                varying.iter().filter_map(|index| numbers.get(*index).copied()).collect();
             *values
                 .entry(shorten(&value.join(" / "), MAX_VALUE_CHARS).into_owned())
                 .or_default() += times;

@@ -241,7 +241,7 @@ fn spec_log(attempt: &ReportedAttempt<'_>, output: &str, mut cursor: usize) -> L
     let failure = attempt.failures.first().map(|failure| &failure.timeline_location);
     let steps =
         attempt.events.iter().filter(|event| event.spec_event_type == SpecEventType::ByStart);
-    let mut steps = Vec::from_iter(steps.copied());
+    let mut steps: Vec<_> = steps.copied().collect();
     steps.sort_by_key(|step| step.timeline_location.order);
     let (earlier, later) =
         steps.split_at(steps.partition_point(|step| {

@@ -144,8 +144,8 @@ fn exists(run: &RunDirectory) -> bool {
 /// All runs in a results directory, including those that did not start, oldest first. (Ids start with the time.)
 pub fn all_run_directories(results: &Path) -> Vec<RunDirectory> {
     let entries = fs::read_dir(results).into_iter().flatten().flatten();
-    let mut names =
-        Vec::from_iter(entries.map(|entry| entry.file_name().to_string_lossy().into_owned()));
+    let mut names: Vec<_> =
+        entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
     names.sort();
     // A run that died during start-up, before it recorded anything, has nothing to show or resume.
     let is_shown = |run: &RunDirectory| {

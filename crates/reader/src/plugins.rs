@@ -65,7 +65,8 @@ pub fn is_plugin_test(name: &str) -> bool {
 /// When a plugin's `plugin.json` cannot be read.
 pub fn read_plugin_records(target_dir: &Path) -> Result<Vec<PluginJson>, ReadError> {
     let entries = fs::read_dir(target_dir.join(PLUGINS)).into_iter().flatten().flatten();
-    let mut paths = Vec::from_iter(entries.map(|entry| entry.path()).filter(|path| path.is_dir()));
+    let mut paths: Vec<_> =
+        entries.map(|entry| entry.path()).filter(|path| path.is_dir()).collect();
     paths.sort();
     let read = |directory: PathBuf| {
         let path = directory.join(PLUGIN_JSON);
@@ -181,9 +182,8 @@ pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
             }
         }
     }
-    let tests = Vec::from_iter(
-        by_name.into_values().map(|(test, nodes)| qualify_test(record, test, &nodes)),
-    );
+    let tests: Vec<_> =
+        by_name.into_values().map(|(test, nodes)| qualify_test(record, test, &nodes)).collect();
     let status = if error.is_some() {
         ReportedRunStatus::Incomplete(IncompleteReason::Unreadable)
     } else {

@@ -165,14 +165,13 @@ fn add_expected_targets(run: &mut Run, expected: &ExpectedResults) {
         }
     }
     let this_job = (expected.scope != MatrixScope::Merged).then_some(&run.id);
-    let all_jobs = BTreeSet::from_iter(
-        expected
-            .targets
-            .values()
-            .flat_map(|target| &target.merged_run_ids)
-            .chain(this_job)
-            .cloned(),
-    );
+    let all_jobs: BTreeSet<_> = expected
+        .targets
+        .values()
+        .flat_map(|target| &target.merged_run_ids)
+        .chain(this_job)
+        .cloned()
+        .collect();
     for target in &mut run.targets {
         let jobs = expected
             .targets

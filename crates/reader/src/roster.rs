@@ -95,7 +95,7 @@ impl SpecRoster {
         let matcher = |skip: &SkipWithReason| {
             SpecPatternMatcher::new(&skip.pattern, &self.filters.description)
         };
-        let matchers = Vec::from_iter(skips.iter().filter_map(matcher));
+        let matchers: Vec<_> = skips.iter().filter_map(matcher).collect();
         let labelled = std::mem::take(&mut self.unselected_by_labels).into_values().flatten();
         self.filters.label_selected_skipped_specs =
             labelled.filter(|name| matchers.iter().any(|skip| skip.matches(name))).collect();

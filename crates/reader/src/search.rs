@@ -214,8 +214,8 @@ impl Search<'_> {
         }
         let directories =
             self.locations.iter_mut().filter(|(_, (kind, _))| *kind == RunLocationKind::Files);
-        let mut directories =
-            BTreeMap::from_iter(directories.map(|(names, (_, files))| (&*names.path, files)));
+        let mut directories: BTreeMap<_, _> =
+            directories.map(|(names, (_, files))| (&*names.path, files)).collect();
         for archive in self.other_archives {
             let nearest = archive.ancestors().find(|path| directories.contains_key(path));
             if let Some(files) = nearest.and_then(|path| directories.get_mut(path)) {
@@ -242,7 +242,7 @@ impl Search<'_> {
             RunLocation { path, kind, run, target, files }
         });
         let locations: Vec<RunLocation> = locations.collect();
-        let targets = BTreeSet::from_iter(locations.iter().map(|location| &location.target));
+        let targets: BTreeSet<_> = locations.iter().map(|location| &location.target).collect();
         if let [first, _, _, ..] = locations.as_slice()
             && targets.len() == locations.len()
             && locations.iter().all(|location| location.kind != RunLocationKind::Own)

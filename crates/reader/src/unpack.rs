@@ -39,7 +39,7 @@ pub(crate) fn may_have_runs(archive: &Path) -> bool {
         if run_names.len() < 2 && may_be_results(path) {
             let names = path.split('/').map(|name| name_without_extension(Path::new(name)));
             run_names.extend(
-                Some(Vec::from_iter(names.filter(|name| is_run_name(name))))
+                Some(names.filter(|name| is_run_name(name)).collect::<Vec<_>>())
                     .filter(|names| !names.is_empty()),
             );
         }
@@ -179,9 +179,8 @@ impl UnpackedRuns {
         };
         self.warnings.extend(discovered.warnings);
         let mut places = discovered.places.iter();
-        let runs = BTreeSet::from_iter(
-            places.clone().map(|place| &place.run).filter(|run| is_run_name(run)),
-        );
+        let runs: BTreeSet<_> =
+            places.clone().map(|place| &place.run).filter(|run| is_run_name(run)).collect();
         places.try_fold(runs.len() > 1 && !is_one_run(archive), |any, place| {
             Ok(self.add_at_depth(place, depth + 1)? || any)
         })

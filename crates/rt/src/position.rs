@@ -73,7 +73,8 @@ impl fmt::Display for Position {
 /// Names the ledger at each address, unless all have the same.
 pub fn describe_different_ledgers(ledgers: &[(&str, LedgerId)]) -> Option<String> {
     ledgers.windows(2).any(|pair| pair[0].1 != pair[1].1).then(|| {
-        let each = Vec::from_iter(ledgers.iter().map(|(url, id)| format!("{url} has ledger {id}")));
+        let each: Vec<_> =
+            ledgers.iter().map(|(url, id)| format!("{url} has ledger {id}")).collect();
         with_hint(
             format!("one list of addresses leads to different ledgers: {}", each.join(", ")),
             "list the servers of only one of them",

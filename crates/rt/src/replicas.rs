@@ -227,7 +227,7 @@ impl Replicas {
         let started = Instant::now();
         let mut rounds = 0;
         let indexes = || self.endpoints.indexes_from_current();
-        let mut servers = Vec::from_iter(indexes().map(|_| ServerAttempts::default()));
+        let mut servers: Vec<_> = indexes().map(|_| ServerAttempts::default()).collect();
         let mut outage_entry = OutageEntry { health: &self.health, written: None };
         let mut pending = FuturesUnordered::new();
         loop {

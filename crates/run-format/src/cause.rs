@@ -40,8 +40,8 @@ pub struct RecordedCause {
 impl Cause {
     /// The title, and the nodes that it does not name.
     pub fn headline(&self) -> String {
-        let mut nodes =
-            Vec::from_iter(self.nodes.iter().filter(|node| !self.title.contains(*node)).cloned());
+        let mut nodes: Vec<_> =
+            self.nodes.iter().filter(|node| !self.title.contains(*node)).cloned().collect();
         if nodes.len() > MAX_NAMED_NODES {
             let more = nodes.split_off(MAX_NAMED_NODES).len();
             nodes.push(format!("{more} more"));

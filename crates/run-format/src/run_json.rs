@@ -439,7 +439,7 @@ impl TargetJson {
             .failures
             .iter()
             .filter(|failure| failure.state == SpecState::Interrupted && failure.has_own_cause());
-        let with_cause = BTreeSet::from_iter(with_cause.map(|failure| &failure.spec));
+        let with_cause: BTreeSet<_> = with_cause.map(|failure| &failure.spec).collect();
         let attempts = self.lost_attempts.iter().filter(|lost| lost.last);
         let specs = attempts.flat_map(|lost| lost.specs.iter().map(move |spec| (spec, lost)));
         specs.filter_map(move |(spec, lost)| {
@@ -457,7 +457,7 @@ impl TargetJson {
     /// A warning if the target ran on several clusters. The CNCF may reject such results even if they meet its rules.
     pub fn multi_cluster_warning(&self) -> Option<String> {
         let cluster_count =
-            BTreeSet::from_iter(self.sessions.iter().map(|session| &session.cluster)).len();
+            self.sessions.iter().map(|session| &session.cluster).collect::<BTreeSet<_>>().len();
         (cluster_count > 1).then(|| {
             let text = format!(
                 "target {} ran on {cluster_count} clusters, and no such submission is known to have been accepted by \

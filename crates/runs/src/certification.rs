@@ -118,7 +118,7 @@ fn has_programmatic_focus(evidence: &Evidence) -> bool {
 fn has_mixed_builds(evidence: &Evidence) -> bool {
     let Some((_, Ok(log))) = &evidence.log else { return false };
     let servers = log.versions.iter().filter(|line| line.component == Component::ApiServer);
-    BTreeSet::from_iter(servers.map(|line| &line.version)).len() > 1
+    servers.map(|line| &line.version).collect::<BTreeSet<_>>().len() > 1
 }
 
 /// The release of a target's suite.
@@ -216,11 +216,13 @@ pub(crate) fn certification_answers(
     let targets = run.targets.iter().zip(precomputed.into_iter().chain(std::iter::repeat(None)));
     let ended_targets =
         targets.filter(|(target, _)| target.suite.is_some() && target.ended.is_some());
-    let answers = Vec::from_iter(ended_targets.map(|(target, precomputed)| {
-        let verification =
-            precomputed.or_else(|| verify_target(run, target, directory, &required_lists));
-        answer_for(target, verification)
-    }));
+    let answers: Vec<_> = ended_targets
+        .map(|(target, precomputed)| {
+            let verification =
+                precomputed.or_else(|| verify_target(run, target, directory, &required_lists));
+            answer_for(target, verification)
+        })
+        .collect();
     if run.requests_certification() || answers.iter().any(CertificationAnswer::is_certifiable) {
         answers
     } else {

@@ -53,7 +53,7 @@ pub fn rebuild_log_from_files(
     let mut targets = read_named_run(results_dir, run, notices)?.targets;
     if let Some(name) = filter.target {
         let target_names =
-            Vec::from_iter(targets.iter().map(|target| target.name.as_str())).join(", ");
+            targets.iter().map(|target| target.name.as_str()).collect::<Vec<_>>().join(", ");
         targets.retain(|target| target.name == name);
         if targets.is_empty() {
             return Err(Error::input(format!("no target {name}, expected one of {target_names}")));

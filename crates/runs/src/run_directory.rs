@@ -46,8 +46,8 @@ impl DirectoryIdentity {
 /// counts as the newest run. So this generates ids until one sorts after all existing ids from the same second.
 pub fn for_new_run(results_dir: &Path) -> RunDirectory {
     let entries = fs::read_dir(results_dir).into_iter().flatten().flatten();
-    let existing_ids =
-        Vec::from_iter(entries.filter_map(|entry| entry.file_name().into_string().ok()));
+    let existing_ids: Vec<_> =
+        entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
     loop {
         let id = multibeam_coordinator::new_run_id();
         let (timestamp, _) = id.rsplit_once('-').unwrap_or_default();

@@ -36,9 +36,9 @@ impl RunningSpecs {
         let sessions = status.sessions.values().filter(|session| {
             filter.target.is_none_or(|name| status.target_name(session.target) == name)
         });
-        let mut specs = Vec::from_iter(sessions.flat_map(|session| {
-            session.running.iter().map(|spec| (session.clone(), spec.clone()))
-        }));
+        let mut specs: Vec<_> = sessions
+            .flat_map(|session| session.running.iter().map(|spec| (session.clone(), spec.clone())))
+            .collect();
         if let Some(name) = filter.spec {
             let list = SpecList::from_iter(specs.iter().map(|(_, running)| running.spec.as_str()));
             let matching = list.resolve(name, NameSource::User);

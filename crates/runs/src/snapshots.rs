@@ -27,9 +27,9 @@ pub(crate) fn node_journals(snapshot: &Path) -> Vec<(String, PathBuf)> {
     let candidates = nodes.map(|node| {
         (node.file_name().to_string_lossy().into_owned(), node.path().join(JOURNAL_FILE))
     });
-    let mut existing = Vec::from_iter(
-        candidates.filter(|(_, file)| file.symlink_metadata().is_ok_and(|meta| meta.is_file())),
-    );
+    let mut existing: Vec<_> = candidates
+        .filter(|(_, file)| file.symlink_metadata().is_ok_and(|meta| meta.is_file()))
+        .collect();
     existing.sort();
     existing
 }

@@ -212,7 +212,7 @@ impl ResultsWriter<'_> {
         clear_checksums_and_error_marker(destination);
         let is_visible =
             |name: &PathBuf| !name.iter().any(|part| part.as_encoded_bytes().starts_with(b"."));
-        for name in Vec::from_iter(files_below(run.path()).filter(is_visible)) {
+        for name in files_below(run.path()).filter(is_visible).collect::<Vec<_>>() {
             if name != Path::new(CHECKSUMS_FILE) {
                 copy_file(&run.path().join(&name), &destination.path().join(&name))?;
             }

@@ -252,8 +252,8 @@ fn open_ledger(
         && !settings.members.is_empty()
         && named != Some(members)
     {
-        let members =
-            Vec::from_iter(members.iter().map(|(id, member)| format!("{id}={}", member.address)));
+        let members: Vec<_> =
+            members.iter().map(|(id, member)| format!("{id}={}", member.address)).collect();
         let message = with_hint(
             format!("--member is ignored, because the members in --data are {}", members.join(" ")),
             "`multibeam aggregator add` and `remove` change them; to move them, restore a backup into a new, running group",

@@ -171,16 +171,18 @@ pub(crate) fn choose_targets(
     let selected = targets.filter(|(_, target)| {
         selected_targets.is_empty() || selected_targets.contains(&target.name)
     });
-    let mut candidates = Vec::from_iter(selected.map(|(run, target)| {
-        let destination = |minor| (minor, product_file.product(minor, &target.name).directory);
-        let destination = intended_release(target).map(destination);
-        Candidate {
-            run,
-            target,
-            purpose: RunPurpose::classify(run, target, test_lists),
-            destination,
-        }
-    }));
+    let mut candidates: Vec<_> = selected
+        .map(|(run, target)| {
+            let destination = |minor| (minor, product_file.product(minor, &target.name).directory);
+            let destination = intended_release(target).map(destination);
+            Candidate {
+                run,
+                target,
+                purpose: RunPurpose::classify(run, target, test_lists),
+                destination,
+            }
+        })
+        .collect();
     for index in 0..candidates.len() {
         if candidates[index].purpose == RunPurpose::Complete
             && candidates[index].fixes_failed_run(&candidates)

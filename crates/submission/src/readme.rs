@@ -120,7 +120,7 @@ fn write_run_details(out: &mut String, inputs: &ReadmeInputs<'_>, suite: &SuiteJ
         let summary =
             TargetSummary::from_run_json(inputs.run, target, RunState::from_run_json(inputs.run));
         let counts = summary.counts.labeled().into_iter().filter(|(_, count)| *count > 0);
-        let states = Vec::from_iter(counts.map(|(label, count)| format!("{count} {label}")));
+        let states: Vec<_> = counts.map(|(label, count)| format!("{count} {label}")).collect();
         let selected = format!("{} in the suite, {} selected", specs.total, specs.selected);
         row("specs", format!("{selected}: {}", states.join(", ")));
     }
@@ -135,11 +135,11 @@ fn write_spec_distribution(out: &mut String, inputs: &ReadmeInputs<'_>) {
         target.started.is_some_and(|started| started.cmp_instant(time).is_lt())
             && target.ended.is_none_or(|ended| time.cmp_instant(&ended).is_lt())
     };
-    let resumes = Vec::from_iter(inputs.run.resumed.iter().filter(is_during_target));
+    let resumes: Vec<_> = inputs.run.resumed.iter().filter(is_during_target).collect();
     let sessions = target.sessions.iter().filter(|session| session.reports != Some(0));
     let lost = target.lost_attempts.iter().filter_map(|lost| lost.cluster.as_ref());
     let clusters = sessions.map(|session| &session.cluster).chain(lost);
-    let clusters = BTreeSet::from_iter(clusters.map(|name| code(name)));
+    let clusters: BTreeSet<_> = clusters.map(|name| code(name)).collect();
     // Another cluster may have had the same name. A note says so, except after a resume with an earlier release.
     let are_names_reliable = resumes.is_empty() && caveats(inputs.run, target).next().is_none();
     let _ = match Vec::from_iter(clusters).as_slice() {

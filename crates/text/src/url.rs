@@ -67,7 +67,7 @@ pub fn percent_encode(text: &str) -> String {
 
 /// Percent-encodes each part of a path.
 pub fn percent_encode_path(path: &str) -> String {
-    Vec::from_iter(path.split('/').map(percent_encode)).join("/")
+    path.split('/').map(percent_encode).collect::<Vec<_>>().join("/")
 }
 
 #[cfg(test)]

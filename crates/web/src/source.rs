@@ -232,13 +232,12 @@ impl WebDataSource {
 }
 
 fn log_from_files(directory: &RunDirectory, log_filter: &LogPageFilter) -> Result<LogTail, Error> {
-    let targets = Vec::from_iter(
-        OwnRun::in_directory(directory.path())?
-            .record
-            .targets
-            .into_iter()
-            .map(|target| target.name),
-    );
+    let targets: Vec<_> = OwnRun::in_directory(directory.path())?
+        .record
+        .targets
+        .into_iter()
+        .map(|target| target.name)
+        .collect();
     let target = log_filter.target.and_then(|index| targets.get(index as usize));
     let filter =
         SpecLogFilter { target: target.map(String::as_str), spec: log_filter.spec.as_deref() };

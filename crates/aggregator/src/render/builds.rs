@@ -47,10 +47,14 @@ pub(super) struct TestedBuilds(Vec<TestedCluster>);
 
 impl TestedBuilds {
     pub(super) fn new(tested: &TestedClusters, report: &MergedTargetReport) -> Self {
-        let sessions = BTreeSet::from_iter(report.items.iter().filter_map(|item| match item {
-            MergedEntry::Spec { process, .. } => Some(process.session),
-            _ => None,
-        }));
+        let sessions: BTreeSet<_> = report
+            .items
+            .iter()
+            .filter_map(|item| match item {
+                MergedEntry::Spec { process, .. } => Some(process.session),
+                _ => None,
+            })
+            .collect();
         Self(tested.during(&sessions).cloned().collect())
     }
 
@@ -66,10 +70,13 @@ impl TestedBuilds {
             by_cluster.entry(*cluster).or_default().push(text);
         }
         by_cluster.retain(|_, identities| identities.len() > 1);
-        Vec::from_iter(by_cluster.into_iter().map(|(cluster, identities)| {
-            let name = cluster_name(run, cluster);
-            let identities = identities.join(", and on ");
-            format!("cluster {name} changed during the run: its specs ran on {identities}")
-        }))
+        by_cluster
+            .into_iter()
+            .map(|(cluster, identities)| {
+                let name = cluster_name(run, cluster);
+                let identities = identities.join(", and on ");
+                format!("cluster {name} changed during the run: its specs ran on {identities}")
+            })
+            .collect()
     }
 }

@@ -106,7 +106,8 @@ impl LogFollower {
                 .is_some_and(|entry| entry.clusters.len() > 1);
             for group in target_record.groups.values() {
                 let reported = group.attempts.iter().flat_map(|attempt| attempt.received.values());
-                let specs = Vec::from_iter(BTreeSet::from_iter(reported.map(|report| report.spec)));
+                let specs =
+                    Vec::from_iter(reported.map(|report| report.spec).collect::<BTreeSet<_>>());
                 let unfinished = record.unfinished_attempt(target_record, group, true);
                 for ended in group.endings(&specs, unfinished) {
                     let Some((attempt, report)) = ended.attempt.zip(ended.report) else { continue };

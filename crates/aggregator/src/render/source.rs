@@ -232,13 +232,15 @@ fn further_failures(record: &RunRecord, run: &RunSpec, shown: &MergedEntry) -> V
         other.number != attempt.number
             && report.ending() != SpecEnding::Interrupted(InterruptCause::Other)
     });
-    Vec::from_iter(others.filter_map(|(other, report)| {
-        Some(FailedAttempt {
-            payload: report.payload,
-            cluster: cluster_name(run, record.cluster_of(other)?),
-            session_offset: i64::from(other.process.session.0) - i64::from(process.session.0),
+    others
+        .filter_map(|(other, report)| {
+            Some(FailedAttempt {
+                payload: report.payload,
+                cluster: cluster_name(run, record.cluster_of(other)?),
+                session_offset: i64::from(other.process.session.0) - i64::from(process.session.0),
+            })
         })
-    }))
+        .collect()
 }
 
 fn interrupted_substitute(cause: &LossCause, process: u32, end: GoTime) -> SyntheticOutcome {

@@ -262,7 +262,7 @@ impl Ledger for LedgerService {
         let stale = request.into_inner().stale;
         self.ensure_current(stale).await?;
         let row = |run: RunSummary| (run_row(&run), run.entry.cancelled);
-        let mut rows = Vec::from_iter(self.ledger.runs().into_iter().map(row));
+        let mut rows: Vec<_> = self.ledger.runs().into_iter().map(row).collect();
         rows.sort_by_key(|(run, _)| run.created_ns);
         let (runs, cancelled): (_, Vec<_>) = rows.into_iter().unzip();
         let mut response = with_stale_flag(wire::ListRunsResponse { runs }, stale);

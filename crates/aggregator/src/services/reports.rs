@@ -217,7 +217,7 @@ impl RequestingSession {
         let specs = target.iter().flat_map(|target| target.groups.values()).flat_map(|group| {
             // If the caller already has a report for a spec, send the best report only if it outranks the caller's.
             let existing = group.attempts.iter().filter(|attempt| is_known(attempt.process));
-            let existing = Vec::from_iter(existing.flat_map(|attempt| attempt.received.values()));
+            let existing: Vec<_> = existing.flat_map(|attempt| attempt.received.values()).collect();
             let best = group.best_reports().into_values();
             best.filter(move |(_, best)| {
                 !existing.iter().any(|existing| {

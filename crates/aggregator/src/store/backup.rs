@@ -140,7 +140,7 @@ pub fn restore(
     {
         drop(store);
         empty_directory(dir).map_err(|error| io_error("empty", dir, error))?;
-        let members = Vec::from_iter(members.keys().map(ToString::to_string)).join(", ");
+        let members = members.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         return Err(StoreError::NoMember { node: node.0, members });
     }
     store.end_restore()?;

@@ -21,7 +21,7 @@ pub(crate) fn add_suggestions(mut error: clap::Error, argv: &[OsString]) -> clap
             if argv.get(1).is_some_and(|first| first == &**typed) =>
         {
             let similar = command_names().filter(|name| strsim::osa_distance(name, typed) == 1);
-            let similar = Vec::from_iter(similar.map(str::to_owned));
+            let similar: Vec<_> = similar.map(str::to_owned).collect();
             if !similar.is_empty() {
                 error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(similar));
             }
@@ -29,9 +29,11 @@ pub(crate) fn add_suggestions(mut error: clap::Error, argv: &[OsString]) -> clap
         (ErrorKind::MissingRequiredArgument, _, Some(ContextValue::Strings(missing)))
             if missing.iter().any(|flag| flag.contains("--file ")) =>
         {
-            let quoted_args = Vec::from_iter(
-                argv.iter().skip(1).map(|text| quote_word(&text.to_string_lossy()).to_string()),
-            );
+            let quoted_args: Vec<_> = argv
+                .iter()
+                .skip(1)
+                .map(|text| quote_word(&text.to_string_lossy()).to_string())
+                .collect();
             if let Some(tip) = run_file_tip(&quoted_args.join(" ")) {
                 error.insert(
                     ContextKind::Suggested,

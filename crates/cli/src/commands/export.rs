@@ -45,7 +45,7 @@ fn select_targets(
 ) -> Result<Vec<ExportedTarget>, CliError> {
     let Some(name) = requested_name else { return Ok(targets) };
     let names =
-        Vec::from_iter(targets.iter().map(|target| target.summary.name.as_str())).join(", ");
+        targets.iter().map(|target| target.summary.name.as_str()).collect::<Vec<_>>().join(", ");
     targets.retain(|target| target.summary.name == name);
     if targets.is_empty() {
         return Err(CliError::input(format!("expected one of the run's targets, got {name:?}"))

@@ -106,7 +106,8 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
     let guessed_targets = catalogs.iter().filter(|(index, target_catalog)| {
         has_mostly_guessed_durations(target_catalog, &durations[index])
     });
-    let guessed_targets = Vec::from_iter(guessed_targets.map(|(index, _)| TargetId(*index as u32)));
+    let guessed_targets: Vec<_> =
+        guessed_targets.map(|(index, _)| TargetId(*index as u32)).collect();
     // Simulate only if the result will be shown: text output omits the estimate of a target whose spec durations are
     // mostly guesses. A second simulation, without idle waits, is needed only for text output.
     let prints_estimates = !args.json && guessed_targets.len() < catalogs.len();
@@ -159,8 +160,8 @@ fn plan_shards(
     environment: &Environment,
     scenario_for_catalogs: impl Fn(&BTreeMap<usize, &Catalog>) -> Scenario,
 ) -> Result<Vec<PlannedShard>, CliError> {
-    let divisions =
-        Vec::from_iter(catalogs.values().map(|catalog| shard_settings.divide(catalog, count)));
+    let divisions: Vec<_> =
+        catalogs.values().map(|catalog| shard_settings.divide(catalog, count)).collect();
     let planned = Shard::all(count).map(|shard| {
         let shard_catalogs = catalogs
             .values()

@@ -73,7 +73,7 @@ pub(crate) fn write(
         push_test_lines(series, target_changes, &stopped.collect(), columns, &mut lines);
     }
     // The findings and the verdict are never truncated, because their explanation is at the end of a line.
-    let mut lines = Vec::from_iter(lines.into_iter().map(|line| line.fit(columns)));
+    let mut lines: Vec<_> = lines.into_iter().map(|line| line.fit(columns)).collect();
     lines.extend(gate_report.findings().terminal());
     lines.push(Line::new());
     if !known_lines.is_empty() {

@@ -44,8 +44,8 @@ pub(crate) struct SiteServices {
 
 /// The lines below the table of members.
 pub(crate) fn services_text(SiteServices { coordinator, workers }: &SiteServices) -> String {
-    let workers =
-        Vec::from_iter(workers.iter().map(|(cluster, count)| format!("{count} for {cluster}")));
+    let workers: Vec<_> =
+        workers.iter().map(|(cluster, count)| format!("{count} for {cluster}")).collect();
     let workers = if workers.is_empty() { "none".to_owned() } else { workers.join(", ") };
     format!("\nactive coordinator: {coordinator}\nworkers: {workers}\n")
 }

@@ -39,7 +39,7 @@ pub(super) fn group_failing_specs(
         // The other failures of a spec stay together, so that labels can explain all of them.
         let most_frequent = by_message.iter().min_by_key(|(_, failures)| Reverse(failures.len()));
         if let Some(key) = most_frequent.map(|(key, _)| key.clone()) {
-            let failures = Vec::from_iter(by_message.into_values().flatten());
+            let failures: Vec<_> = by_message.into_values().flatten().collect();
             let pattern = (targets_of(table, &failures), row.passing.clone());
             by_key.entry((key, Some(pattern))).or_default().push((row, failures));
         }
@@ -74,7 +74,7 @@ fn group(
     members: &Members<'_, '_>,
     explainer: &mut Explainer<'_>,
 ) -> FailureGroup {
-    let mut failures = Vec::from_iter(members.iter().flat_map(|(_, failures)| failures).copied());
+    let mut failures: Vec<_> = members.iter().flat_map(|(_, failures)| failures).copied().collect();
     let failing = targets_of(table, &failures);
     let in_any = |is_in: &dyn Fn(&Row<'_>, usize) -> bool| {
         TargetSet::from_fn(table.target_count(), |index| {

@@ -210,10 +210,9 @@ fn collect_tests<'a>(
     earlier: &[(&'a Run, &'a TargetRun)],
 ) -> Vec<Row<'a>> {
     let all_targets = earlier.iter().chain(targets);
-    let names =
-        newest_test_names(all_targets.map(|(_, target)| {
-            BTreeSet::from_iter(compared(target).map(|test| test.name.as_str()))
-        }));
+    let names = newest_test_names(all_targets.map(|(_, target)| {
+        compared(target).map(|test| test.name.as_str()).collect::<BTreeSet<_>>()
+    }));
     let id = |test: &'a Test| {
         (names.get(test.name.as_str()).copied().unwrap_or(&test.name), test.occurrence)
     };

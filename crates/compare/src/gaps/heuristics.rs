@@ -15,9 +15,8 @@ pub fn usual_size_if_truncated(
     earlier_sizes: &[usize],
     thresholds: &TrendThresholds,
 ) -> Option<usize> {
-    let mut sizes = Vec::from_iter(
-        earlier_sizes.iter().take(thresholds.recent).copied().filter(|size| *size > 0),
-    );
+    let mut sizes: Vec<_> =
+        earlier_sizes.iter().take(thresholds.recent).copied().filter(|size| *size > 0).collect();
     sizes.sort_unstable();
     let median = usize::midpoint(*sizes.get(sizes.len() / 2)?, sizes[(sizes.len() - 1) / 2]);
     (size * 2 < median).then_some(median)

@@ -18,7 +18,7 @@ pub(super) fn find_specs_run_nowhere(
     newest_runs: &[&RunCoverage<'_>],
     stopped: &[StoppedSpecGroup],
 ) -> Vec<SkippedSpecs> {
-    let skipped = Vec::from_iter(newest_runs.iter().map(|run| skipped_in_target(run)));
+    let skipped: Vec<_> = newest_runs.iter().map(|run| skipped_in_target(run)).collect();
     if skipped.iter().all(Vec::is_empty) {
         return Vec::new();
     }
@@ -57,13 +57,16 @@ pub(super) fn find_specs_run_nowhere(
 /// The specs that this run's target skips, each with the reason. These are the specs that skipped themselves, and the
 /// specs that only a target-specific skip pattern excludes.
 fn skipped_in_target<'a>(run: &'a RunCoverage<'_>) -> Vec<(&'a str, String)> {
-    let mut skipped =
-        Vec::from_iter(run.selected.iter().filter_map(|(name, outcome)| match outcome {
+    let mut skipped: Vec<_> = run
+        .selected
+        .iter()
+        .filter_map(|(name, outcome)| match outcome {
             SelectedOutcome::NoResult(NoResultCause::Skipped(reason)) => {
                 Some((*name, (*reason).to_owned()))
             }
             _ => None,
-        }));
+        })
+        .collect();
     let filters = run.filters;
     if run.is_complete
         && !filters.explained_skips.is_empty()

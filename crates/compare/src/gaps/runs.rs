@@ -25,7 +25,7 @@ pub fn compare_runs(
     order::assign_start_times(&mut all_runs);
     let comparison =
         compare(&all_runs[earlier_count..], &all_runs[..earlier_count], allowed_labels)?;
-    let mut runs = Vec::from_iter(all_runs.iter().enumerate().filter(|(_, run)| !run.is_rerun));
+    let mut runs: Vec<_> = all_runs.iter().enumerate().filter(|(_, run)| !run.is_rerun).collect();
     runs.sort_by_key(|(_, run)| order::sort_key(run.started.unwrap_or_default().0, &run.id));
     let mut timelines: BTreeMap<&str, (bool, TargetTimeline<'_>)> = BTreeMap::new();
     for (index, run) in runs {

@@ -60,9 +60,8 @@ pub(super) fn find_stopped_specs(
         return Vec::new();
     }
     let notes = find_notes(&Vec::from_iter(tracked.keys().copied()));
-    let notes = BTreeMap::from_iter(
-        tracked.keys().zip(notes).filter_map(|(name, note)| Some((*name, note?))),
-    );
+    let notes: BTreeMap<_, _> =
+        tracked.keys().zip(notes).filter_map(|(name, note)| Some((*name, note?))).collect();
     let without_note =
         tracked.iter().filter(|(name, _)| !notes.contains_key(*name)).map(|(_, spec)| spec);
     let larger_runs = runs_before_suite_shrank(runs, &Vec::from_iter(without_note));
@@ -187,7 +186,7 @@ fn track_specs<'a>(runs: &[&'a RunCoverage<'_>]) -> BTreeMap<&'a str, TrackedSpe
     for (index, run) in runs.iter().copied().enumerate() {
         let is_missing =
             |name: &&str| run.outcome(name).is_none() && excluded.cause(run, name).is_none();
-        let missing = Vec::from_iter(tracked.keys().copied().filter(is_missing));
+        let missing: Vec<_> = tracked.keys().copied().filter(is_missing).collect();
         if !missing.is_empty()
             && previous.is_none_or(|previous| !previous.all_spec_names().eq(run.all_spec_names()))
         {

@@ -76,9 +76,8 @@ pub fn stopped_specs(gaps: &CoverageGaps, are_losses: bool) -> Block {
 
 /// The gaps that fail no gate: known and removed specs, specs that run in no target, and the skips of single targets.
 pub fn other_gaps(gaps: &CoverageGaps) -> Vec<Block> {
-    let mut blocks = Vec::from_iter(
-        gaps.reruns.iter().map(|rerun| Block::note(Role::Dim, describe_rerun(rerun))),
-    );
+    let mut blocks: Vec<_> =
+        gaps.reruns.iter().map(|rerun| Block::note(Role::Dim, describe_rerun(rerun))).collect();
     blocks.push(stopped_specs(gaps, false));
     let nowhere: usize = gaps.run_nowhere.iter().map(|group| group.specs.len()).sum();
     if nowhere > 0 {

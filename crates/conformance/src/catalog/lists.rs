@@ -51,9 +51,9 @@ impl KnownCatalogs {
         let releases = |directory: &Path| {
             let files = fs::read_dir(directory).into_iter().flatten().flatten();
             let names = files.filter_map(|file| file.file_name().into_string().ok());
-            BTreeSet::from_iter(
-                names.filter_map(|name| cacheable_release(name.strip_suffix(".yaml")?)),
-            )
+            names
+                .filter_map(|name| cacheable_release(name.strip_suffix(".yaml")?))
+                .collect::<BTreeSet<_>>()
         };
         let official = releases(&directory.join(OFFICIAL_DIR));
         Self { cached: &releases(&directory) | &official, official, cache_dir: directory }
@@ -96,7 +96,7 @@ impl KnownCatalogs {
     /// has ever dropped in that many releases.
     fn find_excess_drops(&self, list: &Catalog, minor: MinorRelease) -> Option<String> {
         let known = self.official.iter().map(|release| release.minor);
-        let known = BTreeSet::from_iter(known.chain(built_in::minor_releases()));
+        let known: BTreeSet<_> = known.chain(built_in::minor_releases()).collect();
         let (earlier, earlier_list) = known
             .range(..minor)
             .rev()

@@ -36,7 +36,7 @@ pub(super) fn write(out: &mut impl Write, verifications: &[VerificationReport]) 
             }},
             "invocations": [{
                 "executionSuccessful": true,
-                "toolExecutionNotifications": Vec::from_iter(notifications.into_iter().chain(undecided)),
+                "toolExecutionNotifications": notifications.into_iter().chain(undecided).collect::<Vec<_>>(),
             }],
             "results": results,
         }],

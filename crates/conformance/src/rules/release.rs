@@ -40,7 +40,7 @@ pub fn check_release_qualifies(
             "`verify` and `bundle` take --online or --latest",
         ));
     }
-    let list = Vec::from_iter(qualifying.iter().map(ToString::to_string)).join(", ");
+    let list = qualifying.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let message = format!("{claimed} is not one of the releases that qualify: {list}");
     Status::Broken(vec![Finding::general(message)])
 }

@@ -328,7 +328,7 @@ impl ActiveRun {
         let shown = shown.filter(|(id, status)| {
             status.prepared && (!guessed.contains(id) || status.has_enough_samples())
         });
-        let targets = BTreeSet::from_iter(shown.map(|(id, _)| id));
+        let targets: BTreeSet<_> = shown.map(|(id, _)| id).collect();
         if now < *next_due || targets.is_empty() {
             return None;
         }

@@ -18,7 +18,7 @@ impl ActiveRun {
             Some(format!("worker {worker} of cluster {cluster} cannot store results: {reason}"))
         });
         let current = outage.map(str::to_owned).into_iter().chain(of_workers);
-        let current = Vec::from_iter(current.filter(|_| !self.has_published_end()));
+        let current: Vec<_> = current.filter(|_| !self.has_published_end()).collect();
         let previous = std::mem::replace(&mut self.outage_warnings, current.clone());
         self.status
             .warnings

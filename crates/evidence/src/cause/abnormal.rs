@@ -31,11 +31,10 @@ pub fn list_abnormalities(failed_at: Timestamp, observed: FailureObservations<'_
     };
     let faults = faults_at_failure(&cluster.probes, spec.from, failed_at).map(|(_, fault)| fault);
     let mut faults = Vec::from_iter(faults);
-    let mut needs = Vec::from_iter(
-        unmet_at_failure(requirement_checks, spec.from, failed_at)
-            .into_iter()
-            .map(|(_, unmet)| unmet),
-    );
+    let mut needs: Vec<_> = unmet_at_failure(requirement_checks, spec.from, failed_at)
+        .into_iter()
+        .map(|(_, unmet)| unmet)
+        .collect();
     if let Some(suspected) = suspected_faults {
         faults.extend(suspected.faults.iter().map(|suspicion| &suspicion.problem));
         needs.extend(suspected.unmet.iter().map(|suspicion| &suspicion.problem));

@@ -27,11 +27,9 @@ pub(super) fn find_likely_cause(
     let probes = vec![ProbeDiagnosis { at, faults, doubts: Vec::new() }];
     let cluster = &Evidence { cluster: name.clone(), probes, ..Evidence::default() };
     let unmet = suspected.suspected_as_of(&suspected.unmet, deadline).into_iter();
-    let requirement_checks = &Vec::from_iter(unmet.map(|(at, unmet)| Checkup {
-        at,
-        unmet: vec![unmet],
-        ..Checkup::default()
-    }));
+    let requirement_checks = &unmet
+        .map(|(at, unmet)| Checkup { at, unmet: vec![unmet], ..Checkup::default() })
+        .collect::<Vec<_>>();
     let likely = probe_faults::find_cause(
         failure,
         TIMEOUT_MESSAGE.is_match(failure.message),

@@ -98,7 +98,7 @@ impl OutputFilter {
         let others = others.into_iter().map(|name| ("txt", suite.package.directory.join(name)));
         let reports =
             suite.report_paths().into_iter().map(|(format, path)| (format.extension(), path));
-        let files = Vec::from_iter(reports.chain(others).filter(|(_, path)| path.is_file()));
+        let files: Vec<_> = reports.chain(others).filter(|(_, path)| path.is_file()).collect();
         // The console does not show what passed specs have written to `GinkgoWriter`.
         for (extension, path) in &files {
             self.read_masks(path, extension).map_err(|error| write_error(path, error))?;

@@ -213,8 +213,8 @@ impl ParallelSession {
             serial: self.serial.take().unwrap_or_default(),
             suite: suite.clone(),
         };
-        let reports =
-            Vec::from_iter(self.processes.iter_mut().filter_map(|process| process.report.take()));
+        let reports: Vec<_> =
+            self.processes.iter_mut().filter_map(|process| process.report.take()).collect();
         let total = reports.iter().map(|report| report.suite.pre_run_stats.total_specs).max();
         let reported = observed_specs.specs().count() as i64;
         let total = total.unwrap_or_default();

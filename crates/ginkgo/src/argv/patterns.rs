@@ -66,7 +66,7 @@ fn prefix_tree(texts: &[&str]) -> String {
     let [first, .., last] = texts else { return quote_meta(&texts.concat()) };
     let shared = first.chars().zip(last.chars()).take_while(|(a, b)| a == b);
     let length = shared.map(|(character, _)| character.len_utf8()).sum();
-    let rests = Vec::from_iter(texts.iter().map(|text| &text[length..]));
+    let rests: Vec<_> = texts.iter().map(|text| &text[length..]).collect();
     let branches = rests.chunk_by(|a, b| a.chars().next() == b.chars().next()).map(prefix_tree);
     format!("{}(?:{})", quote_meta(&first[..length]), Vec::from_iter(branches).join("|"))
 }

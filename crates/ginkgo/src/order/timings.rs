@@ -27,7 +27,8 @@ impl GroupTimings {
         let ordered_containers = container_guesses.into_iter().next().unwrap_or_default();
         let total_specs = run.suite.header.pre_run_stats.total_specs;
         let earlier = earlier.groups.iter().filter(|_| earlier.total_specs == total_specs);
-        let earlier = BTreeMap::from_iter(earlier.map(|(group, duration)| (group.rank, *duration)));
+        let earlier: BTreeMap<_, _> =
+            earlier.map(|(group, duration)| (group.rank, *duration)).collect();
         let with_duration = |group: Group| {
             let nanos = order.listed[group.spec_range()].iter().map(|spec| spec.header.run_time);
             match u64::try_from(nanos.fold(0, i64::saturating_add)) {
@@ -44,14 +45,13 @@ impl GroupTimings {
     /// The expected duration of each parallel group, in Ginkgo's order for `suite`. Empty if the suite's spec count has
     /// changed, or if the suite uses `SpecPriority`.
     pub fn expected_durations(&self, suite: &SuiteHeader) -> Vec<Duration> {
-        let groups = Vec::from_iter(self.groups.iter().map(|(group, _)| *group));
+        let groups: Vec<_> = self.groups.iter().map(|(group, _)| *group).collect();
         let has_priorities = groups.iter().any(|group| group.priority != Some(0));
         if has_priorities || suite.pre_run_stats.total_specs != self.total_specs {
             return Vec::new();
         }
-        let run_time = BTreeMap::from_iter(
-            self.groups.iter().map(|(group, run_time)| (group.first, *run_time)),
-        );
+        let run_time: BTreeMap<_, _> =
+            self.groups.iter().map(|(group, run_time)| (group.first, *run_time)).collect();
         let config = &suite.suite_config;
         let arranged = sort_and_shuffle(groups, config.random_seed, config.randomize_all_specs);
         arranged.iter().filter(|group| !group.serial).map(|group| run_time[&group.first]).collect()

@@ -317,6 +317,6 @@ fn print_suite_result<W: Write, S: ReportSource + ?Sized>(
         Some(("cyan bold", with_state(SpecState::Skipped), "Skipped")),
     ];
     let paint = |(style, count, label)| palette.paint(style, format_args!("{count} {label}"));
-    let counts = Vec::from_iter(counts.into_iter().flatten().map(paint));
+    let counts: Vec<_> = counts.into_iter().flatten().map(paint).collect();
     Ok(out.write_inline(0, counts.join(" | ") + "\n")?)
 }

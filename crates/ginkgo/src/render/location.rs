@@ -70,8 +70,8 @@ pub(super) fn format_spec_block(
 /// The levels of a spec, outermost first, and the index of the level to highlight: the failed level, or else the leaf.
 fn levels(report: &SpecReport, palette: Palette) -> (Vec<Level<'_>>, usize) {
     let containers = report.container_hierarchy_texts.iter().enumerate();
-    let mut levels = Vec::from_iter(containers.map(|(index, text)| {
-        Level {
+    let mut levels: Vec<_> = containers
+        .map(|(index, text)| Level {
             text: text.clone(),
             location: report.container_hierarchy_locations.get(index),
             labels_and_constraints: [
@@ -79,8 +79,8 @@ fn levels(report: &SpecReport, palette: Palette) -> (Vec<Level<'_>>, usize) {
                 &report.container_hierarchy_sem_ver_constraints,
             ]
             .map(|lists| lists.get(index).and_then(Option::as_deref).unwrap_or_default()),
-        }
-    }));
+        })
+        .collect();
     let failure = &report.failure;
     let leaf_index = levels.len();
     let shows_type = report.leaf_node_type.is_suite_level()

@@ -59,19 +59,21 @@ impl SpecReport {
             matches!(event.spec_event_type, SpecEventType::SpecRetry | SpecEventType::SpecRepeat)
         };
         let restarts = self.spec_events.iter().filter(is_restart);
-        let restarts = Vec::from_iter(restarts.map(|event| &event.timeline_location));
+        let restarts: Vec<_> = restarts.map(|event| &event.timeline_location).collect();
         let index_at = |order: i64| restarts.partition_point(|restart| restart.order < order);
-        let mut attempts = Vec::from_iter((0..=restarts.len()).map(|index| {
-            let start = index.checked_sub(1).map(|index| restarts[index]);
-            let end = restarts.get(index);
-            ReportedAttempt {
-                state: if end.is_some() { SpecState::Passed } else { self.state },
-                output: start.map_or(0, |at| at.offset)..end.map_or(i64::MAX, |at| at.offset),
-                times: start.map_or(self.start_time, |at| at.time)
-                    ..end.map_or(self.end_time, |at| at.time),
-                ..ReportedAttempt::default()
-            }
-        }));
+        let mut attempts: Vec<_> = (0..=restarts.len())
+            .map(|index| {
+                let start = index.checked_sub(1).map(|index| restarts[index]);
+                let end = restarts.get(index);
+                ReportedAttempt {
+                    state: if end.is_some() { SpecState::Passed } else { self.state },
+                    output: start.map_or(0, |at| at.offset)..end.map_or(i64::MAX, |at| at.offset),
+                    times: start.map_or(self.start_time, |at| at.time)
+                        ..end.map_or(self.end_time, |at| at.time),
+                    ..ReportedAttempt::default()
+                }
+            })
+            .collect();
         for event in &self.spec_events {
             attempts[index_at(event.timeline_location.order)].events.push(event);
         }
@@ -86,7 +88,8 @@ impl SpecReport {
         }
         let offsets =
             self.report_entries.iter().filter(|entry| entry.name == FURTHER_FAILURE_ENTRY);
-        let offsets = Vec::from_iter(offsets.map(|entry| entry.value.as_json.parse().unwrap_or(0)));
+        let offsets: Vec<_> =
+            offsets.map(|entry| entry.value.as_json.parse().unwrap_or(0)).collect();
         let (own, elsewhere) = self
             .additional_failures
             .split_at(self.additional_failures.len().saturating_sub(offsets.len()));
@@ -117,7 +120,7 @@ impl SpecReport {
     /// The messages of all failures of the last attempt.
     pub fn full_message(&self) -> String {
         let last = self.attempts().pop().unwrap_or_default();
-        join_messages(&Vec::from_iter(last.failures.into_iter().map(AttemptFailure::from)))
+        join_messages(&last.failures.into_iter().map(AttemptFailure::from).collect::<Vec<_>>())
     }
 }
 
@@ -130,7 +133,7 @@ fn with_sequels(failure: &Failure) -> impl Iterator<Item = &Failure> {
 
 /// The messages of an attempt's failures as one text.
 pub fn join_messages(failures: &[AttemptFailure]) -> String {
-    Vec::from_iter(failures.iter().map(|failure| failure.message.as_str())).join("\nthen: ")
+    failures.iter().map(|failure| failure.message.as_str()).collect::<Vec<_>>().join("\nthen: ")
 }
 
 /// A message without the line with which Ginkgo introduces a failure that is not the spec's first.
@@ -159,7 +162,11 @@ impl From<&Failure> for AttemptFailure {
         let caller =
             frames.find(|(file, _)| !is_runtime(file)).filter(|_| is_runtime(&location.file_name));
         Self {
-            message: Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join("\n"),
+            message: parts
+                .into_iter()
+                .filter(|part| !part.is_empty())
+                .collect::<Vec<_>>()
+                .join("\n"),
             node: if *node == NodeType::Invalid { String::new() } else { node.to_string() },
             location: match caller {
                 Some((file, line)) => format!("{file}:{line}"),

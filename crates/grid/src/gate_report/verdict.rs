@@ -31,14 +31,17 @@ impl GateReport {
         {
             failing.entry(&target.name).or_default().push(test.id());
         }
-        let mut blockers = Vec::from_iter(failing.into_iter().map(|(target, tests)| {
-            let verb = plural(tests.len(), "fails", "fail");
-            let message =
-                format!("{} {verb}{}", count(tests.len(), "test"), self.digest.consistently());
-            GateBlocker::failed(target, message, FIX_TESTS_HINT, tests)
-        }));
+        let mut blockers: Vec<_> = failing
+            .into_iter()
+            .map(|(target, tests)| {
+                let verb = plural(tests.len(), "fails", "fail");
+                let message =
+                    format!("{} {verb}{}", count(tests.len(), "test"), self.digest.consistently());
+                GateBlocker::failed(target, message, FIX_TESTS_HINT, tests)
+            })
+            .collect();
         for group in self.coverage_losses() {
-            let specs = Vec::from_iter(group.specs.iter().map(|spec| (spec.spec.as_str(), 1)));
+            let specs: Vec<_> = group.specs.iter().map(|spec| (spec.spec.as_str(), 1)).collect();
             let message = format!(
                 "{} did not run {}",
                 count(specs.len(), "spec"),
@@ -53,7 +56,9 @@ impl GateReport {
         });
         let unknown = inconclusive.into_iter().chain(inconclusive_runs);
         blockers.extend(
-            BTreeMap::from_iter(unknown.map(|blocker| (blocker.target.clone(), blocker)))
+            unknown
+                .map(|blocker| (blocker.target.clone(), blocker))
+                .collect::<BTreeMap<_, _>>()
                 .into_values(),
         );
         for blocker in &mut blockers {

@@ -76,13 +76,13 @@ impl GateReport {
     /// The groups of new failures. Specs that have stopped running follow the first group, so that many groups cannot
     /// hide them.
     pub(super) fn news(&self, url: FailureUrlLookup<'_>) -> Vec<Block> {
-        let mut cards = Vec::from_iter(
-            self.digest
-                .causes
-                .iter()
-                .zip(1..)
-                .map(|(group, number)| group_card(group, number, url)),
-        );
+        let mut cards: Vec<_> = self
+            .digest
+            .causes
+            .iter()
+            .zip(1..)
+            .map(|(group, number)| group_card(group, number, url))
+            .collect();
         if let Block::Cards(stopped) = gaps::stopped_specs(&self.gaps, true) {
             let at = cards.len().min(1);
             cards.splice(at..at, stopped);
@@ -95,7 +95,7 @@ impl GateReport {
         let rows = targets.iter().map(|target| {
             let run = |run: &Option<String>| run.clone().unwrap_or_else(|| "none".to_owned());
             let changes =
-                Vec::from_iter(target.changes.iter().map(words::describe_change)).join(", ");
+                target.changes.iter().map(words::describe_change).collect::<Vec<_>>().join(", ");
             vec![
                 target.name.clone(),
                 self.target_status_label(target),

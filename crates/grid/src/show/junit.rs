@@ -62,9 +62,11 @@ fn add_blocker(suites: &mut Vec<Suite>, blocker: &GateBlocker) {
     let titles = BTreeSet::from_iter(blocker.titles());
     let cases =
         suites.iter_mut().filter(|suite| suite.name == *target).flat_map(|suite| &mut suite.cases);
-    let matching = Vec::from_iter(cases.filter(|case| {
-        case.outcome == outcome && (titles.is_empty() || titles.contains(&case.name))
-    }));
+    let matching: Vec<_> = cases
+        .filter(|case| {
+            case.outcome == outcome && (titles.is_empty() || titles.contains(&case.name))
+        })
+        .collect();
     let text = format!("hint: {hint}");
     if matching.is_empty() {
         let case = Case {

@@ -48,14 +48,17 @@ pub(crate) fn with_causes<'a>(
     tests: &[String],
 ) -> Phrase {
     let names = BTreeSet::from_iter(tests);
-    let titles = Vec::from_iter(groups.filter_map(|group| {
-        let title = &group.cause.as_ref()?.title;
-        match group.tests.iter().filter(|test| tests.is_empty() || names.contains(test)).count() {
-            0 => None,
-            number if number == tests.len() => Some(title.clone()),
-            number => Some(format!("{title} ({})", count(number, "test"))),
-        }
-    }));
+    let titles: Vec<_> = groups
+        .filter_map(|group| {
+            let title = &group.cause.as_ref()?.title;
+            match group.tests.iter().filter(|test| tests.is_empty() || names.contains(test)).count()
+            {
+                0 => None,
+                number if number == tests.len() => Some(title.clone()),
+                number => Some(format!("{title} ({})", count(number, "test"))),
+            }
+        })
+        .collect();
     if titles.is_empty() {
         return sentence;
     }
@@ -67,7 +70,7 @@ pub(crate) fn with_causes<'a>(
 /// The cause of a failure with its proof and advice, and then its message.
 pub(crate) fn describe_failure(cause: Option<&Cause>, message: &str) -> String {
     let Some(cause) = cause else { return message.to_owned() };
-    let proof = String::from_iter(cause.proof.iter().map(|line| format!("proof: {line}\n")));
+    let proof: String = cause.proof.iter().map(|line| format!("proof: {line}\n")).collect();
     format!("cause: {}\n{proof}what to do: {}\n{message}", cause.headline(), cause.advice)
 }
 
@@ -102,7 +105,7 @@ impl GateReport {
     fn describe_failures(&self) -> Phrase {
         let new = self.digest.tests(TestClassification::Failing).map(|(_, test)| test.id());
         let new = BTreeSet::from_iter(new);
-        let old = BTreeSet::from_iter(self.old_failures().into_iter().map(|(_, test)| test.id()));
+        let old: BTreeSet<_> = self.old_failures().into_iter().map(|(_, test)| test.id()).collect();
         let stopped = self.coverage_losses().flat_map(|group| &group.specs).map(|spec| &spec.spec);
         let started = format!("started failing{}", self.digest.consistently());
         let parts = [
@@ -113,7 +116,7 @@ impl GateReport {
         let parts = parts.into_iter().filter(|part| part.0 > 0).map(|(number, noun, what)| {
             format!("{} {} {what}", count(number, noun), plural(number, "has", "have"))
         });
-        let failing = Vec::from_iter(new.union(&old).map(|(name, _)| (*name).to_owned()));
+        let failing: Vec<_> = new.union(&old).map(|(name, _)| (*name).to_owned()).collect();
         let sentence = Phrase::words(join_with_and(&Vec::from_iter(parts)));
         with_causes(sentence, self.digest.causes.iter().filter(|_| !failing.is_empty()), &failing)
     }

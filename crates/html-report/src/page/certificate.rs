@@ -186,7 +186,7 @@ fn target_certification<'a>(
 /// The answer to "Can this be certified?" if no target was verified, because no conformance test ran or there is only a
 /// JSON report.
 fn unverified_answer(run: &ReportInput) -> (State, String) {
-    let failure_flags = Vec::from_iter(run.results.targets.iter().flat_map(conformance_results));
+    let failure_flags: Vec<_> = run.results.targets.iter().flat_map(conformance_results).collect();
     let failed = failure_flags.iter().filter(|failed| **failed).count();
     if failed > 0 {
         (State::Failed, format!("No. {} failed.", count(failed, "conformance test")))

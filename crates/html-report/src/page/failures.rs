@@ -45,12 +45,12 @@ pub(super) fn section(
     other_bytes: usize,
 ) -> Markup {
     let flakes = run.results.flakes();
-    let flakes =
-        Vec::from_iter(flakes.map(|(target, test)| (target, test, Vec::from_iter(&test.attempts))));
+    let flakes: Vec<_> =
+        flakes.map(|(target, test)| (target, test, Vec::from_iter(&test.attempts))).collect();
     let failures = || groups.iter().flat_map(|group| &group.failures);
     let names =
         failures().map(|failure| failure.test).chain(flakes.iter().map(|(_, test, _)| *test));
-    let sizes = Vec::from_iter(names.map(|test| test.name.len() + NAME_MARKUP_BYTES));
+    let sizes: Vec<_> = names.map(|test| test.name.len() + NAME_MARKUP_BYTES).collect();
     if sizes.is_empty() {
         return html! {};
     }
@@ -112,9 +112,12 @@ fn members(group: &FailureGroup<'_>, details: &mut Details<'_>) -> Markup {
 
 /// Lists the known causes, each linked to its failures. Relies on known causes being sorted first.
 pub(super) fn known_cause_links(summary: &Summary<'_>, groups: &[FailureGroup<'_>]) -> Markup {
-    let known = Vec::from_iter(
-        groups.iter().take_while(|group| group.cause.is_some()).take(MAX_HEADLINE_CAUSES).zip(1..),
-    );
+    let known: Vec<_> = groups
+        .iter()
+        .take_while(|group| group.cause.is_some())
+        .take(MAX_HEADLINE_CAUSES)
+        .zip(1..)
+        .collect();
     html! {
         @if !known.is_empty() {
             ul.problems aria-label="Known causes" {
@@ -201,9 +204,8 @@ fn outages(run: &ReportInput, groups: &[FailureGroup<'_>], ran: &[Vec<SpecExecut
         .iter()
         .enumerate()
         .flat_map(|(number, group)| group.failures.iter().map(move |failure| (failure, number)));
-    let group_of = BTreeMap::from_iter(
-        failures.map(|(failure, number)| ((failure.target, &*failure.test.name), number)),
-    );
+    let group_of: BTreeMap<_, _> =
+        failures.map(|(failure, number)| ((failure.target, &*failure.test.name), number)).collect();
     let mut lines = Vec::new();
     for index in (0..ran.len()).filter(|index| has_cluster(&run.results.targets[*index])) {
         let record = run.recorded_targets().get(index);
@@ -211,10 +213,10 @@ fn outages(run: &ReportInput, groups: &[FailureGroup<'_>], ran: &[Vec<SpecExecut
             let ran = || session.lanes.iter().flat_map(|lane| lane.ran.iter().copied());
             for outage in find_outages(ran()) {
                 let during = ran().filter(|ran| (outage.from..=outage.to).contains(&ran.to));
-                let ways = BTreeSet::from_iter(
-                    during.filter_map(|ran| group_of.get(&(index, &*ran.name))),
-                )
-                .len();
+                let ways = during
+                    .filter_map(|ran| group_of.get(&(index, &*ran.name)))
+                    .collect::<BTreeSet<_>>()
+                    .len();
                 lines.extend((ways > 1).then(|| format!(
                     "{}: from {} to {} UTC, {} of the {} specs that ended there failed, in {ways} different ways. Most of its other specs passed.",
                     session.cluster,

@@ -67,7 +67,7 @@ fn target_losses(
 fn lost_attempts_table(run: &ReportInput, target: &TargetJson, results: &TargetRun) -> Markup {
     let not_run =
         results.specs().filter(|test| test.outcome == Outcome::Skipped(NoResultCause::Unknown));
-    let not_run = BTreeSet::from_iter(not_run.map(|test| collapse_white_space(&test.name)));
+    let not_run: BTreeSet<_> = not_run.map(|test| collapse_white_space(&test.name)).collect();
     let is_waiting = |lost: &LostAttemptJson| {
         lost.specs.iter().any(|spec| not_run.contains(&collapse_white_space(spec)))
     };

@@ -24,7 +24,7 @@ pub(super) fn section(run: &ReportInput, summary: &Summary<'_>) -> Markup {
             }
         }
     };
-    let titles = Vec::from_iter(count_columns.iter().map(|column| capitalize_first(column)));
+    let titles: Vec<_> = count_columns.iter().map(|column| capitalize_first(column)).collect();
     let columns = (["Target", "Verdict"].map(Column::Text).into_iter())
         .chain(titles.iter().map(|title| Column::Number(title)))
         .chain(["Labels", "Kubernetes", "Suite", "Time"].map(Column::Text));

@@ -36,7 +36,7 @@ impl Document {
                     size += line.len() + 1;
                     has_room
                 };
-                Vec::from_iter(lines.into_iter().take_while(fits)).join("\n")
+                lines.into_iter().take_while(fits).collect::<Vec<_>>().join("\n")
             };
             let text = match block {
                 Block::Verdict(_, phrase) => format!("## {}", capitalize_first(&inline(phrase))),
@@ -135,6 +135,6 @@ fn inline(phrase: &Phrase) -> String {
 
 fn bullet(Item { label, text, notes, .. }: &Item) -> String {
     let label = label.as_ref().map(|(_, label)| format!("**{label}** ")).unwrap_or_default();
-    let notes = String::from_iter(notes.iter().flat_map(|note| ["\n  - ".to_owned(), quote(note)]));
+    let notes: String = notes.iter().flat_map(|note| ["\n  - ".to_owned(), quote(note)]).collect();
     format!("- {label}{}{notes}", quote(text))
 }

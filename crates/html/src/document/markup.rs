@@ -47,9 +47,10 @@ impl Document {
                 html! { p.muted[*role == Role::Dim] { (escape_unprintable(&capitalized(phrase))) } }
             }
             Block::Facts(facts) => {
-                let labels = Vec::from_iter(facts.iter().map(|(label, _)| capitalize_first(label)));
+                let labels: Vec<_> =
+                    facts.iter().map(|(label, _)| capitalize_first(label)).collect();
                 let values = facts.iter().map(|(_, value)| html! { (escape_unprintable(value)) });
-                definition_list(&Vec::from_iter(labels.iter().map(String::as_str).zip(values)))
+                definition_list(&labels.iter().map(String::as_str).zip(values).collect::<Vec<_>>())
             }
             Block::Command(label, command) => command_block(&capitalize_first(label), command),
             Block::Message(message) if message.trim().is_empty() => html! {},
@@ -109,7 +110,7 @@ fn list(items: &[Item], more: Option<String>) -> Markup {
 
 fn table_markup(caption: &str, titles: &[String], rows: &[Vec<String>]) -> Markup {
     let has_numbers = |index: usize| index > 0 && rows.iter().all(|row| is_number(&row[index]));
-    let has_numbers = Vec::from_iter((0..titles.len()).map(has_numbers));
+    let has_numbers: Vec<_> = (0..titles.len()).map(has_numbers).collect();
     let columns = titles
         .iter()
         .zip(&has_numbers)

@@ -66,11 +66,10 @@ impl Document {
                         .map_or((Role::Plain, "-"), |(state, label)| (role_of(*state), label));
                     let first = line(role, &(pad(label, label_width) + " "))
                         .with(Role::Plain, &fit_middle(text, MAX_COLUMNS));
-                    Vec::from_iter(
-                        [first]
-                            .into_iter()
-                            .chain(notes.iter().map(|note| line(Role::Dim, &format!("  {note}")))),
-                    )
+                    [first]
+                        .into_iter()
+                        .chain(notes.iter().map(|note| line(Role::Dim, &format!("  {note}"))))
+                        .collect::<Vec<_>>()
                 };
                 items
                     .iter()
@@ -96,8 +95,8 @@ impl Document {
                 cards.chain(more.map(|more| line(Role::Plain, &more))).collect()
             }
             Block::Section(_, heading, blocks) => {
-                let mut lines =
-                    Vec::from_iter(blocks.iter().flat_map(|block| self.lines(block, "  ")));
+                let mut lines: Vec<_> =
+                    blocks.iter().flat_map(|block| self.lines(block, "  ")).collect();
                 if !lines.is_empty() {
                     lines.splice(..0, [Line::new(), line(Role::Bold, heading)]);
                 }

@@ -162,8 +162,8 @@ impl LayoutWriter {
         for image in layout.images() {
             let mut manifest = layout.manifest(&image.digest)?;
             if let ManifestContent::Index(platforms) = &manifest.content {
-                let present =
-                    Vec::from_iter(platforms.iter().filter(|entry| layout.has_blob(&entry.digest)));
+                let present: Vec<_> =
+                    platforms.iter().filter(|entry| layout.has_blob(&entry.digest)).collect();
                 let [only] = present[..] else { return Ok(None) };
                 manifest = layout.manifest(&only.digest)?;
             }
@@ -179,7 +179,7 @@ impl LayoutWriter {
             entries.push(json!({
                 "Config": blob_path(&config.digest),
                 "RepoTags": BTreeSet::from_iter(tags.filter(has_tag)),
-                "Layers": Vec::from_iter(layers.iter().map(|layer| blob_path(&layer.digest))),
+                "Layers": layers.iter().map(|layer| blob_path(&layer.digest)).collect::<Vec<_>>(),
             }));
         }
         Ok(Some(entries.into()))

@@ -76,7 +76,7 @@ pub(super) async fn keep_other_platforms(
     };
     let mut entries = index_entries(image, &copied, target, scratch).await?;
     let earlier = index_entries(image, &present, target, scratch).await?;
-    let platforms = Vec::from_iter(entries.iter().filter_map(platform_of));
+    let platforms: Vec<_> = entries.iter().filter_map(platform_of).collect();
     let is_kept =
         |entry: &&Value| platform_of(entry).is_some_and(|platform| !platforms.contains(&platform));
     let kept = digests(earlier.iter().filter(is_kept));
@@ -91,7 +91,7 @@ pub(super) async fn keep_other_platforms(
     entries.extend(earlier.iter().filter(|entry| is_kept(entry) || is_attestation(entry)).cloned());
     let has_same_entries = |manifest: &&Manifest| match &manifest.content {
         ManifestContent::Index(other) => {
-            BTreeSet::from_iter(other.iter().map(|entry| entry.digest.as_str()))
+            other.iter().map(|entry| entry.digest.as_str()).collect::<BTreeSet<_>>()
                 == digests(&entries)
         }
         ManifestContent::Image { .. } => false,

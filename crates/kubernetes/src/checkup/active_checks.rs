@@ -231,10 +231,9 @@ impl<'a> CheckRunner<'a> {
             variables.set("NODE", name);
             variables.set("INDEX", &index.to_string());
             variables.set("NEXT", &((index + 1) % nodes.len()).to_string());
-            let node_needs = Vec::from_iter(
-                needs_in_scope(Scope::EachNode)
-                    .chain(needs_in_scope(Scope::OneNode).filter(|_| index == 0)),
-            );
+            let node_needs: Vec<_> = needs_in_scope(Scope::EachNode)
+                .chain(needs_in_scope(Scope::OneNode).filter(|_| index == 0))
+                .collect();
             let is_set_up = self.set_up(&SETUP_STEPS.node, &node_needs, name, &mut variables).await;
             self.pod_startup_time.get_or_init(|| self.started_at.elapsed());
             if is_set_up {
@@ -250,7 +249,7 @@ impl<'a> CheckRunner<'a> {
             add_mutation_sources(cluster, &mut unmet).await;
             lock(self.outcomes).admission = Some(unmet);
         };
-        let node_checks = Vec::from_iter((0..nodes.len()).map(|index| check_node(index)));
+        let node_checks: Vec<_> = (0..nodes.len()).map(|index| check_node(index)).collect();
         join3(admission, self.check_all(&api_needs, "", &variables), join_all(node_checks)).await;
         Ok(())
     }
@@ -276,8 +275,8 @@ impl<'a> CheckRunner<'a> {
     }
 
     async fn check_all(&self, needs: &[&'static Need], node: &str, variables: &Variables) {
-        let checks =
-            Vec::from_iter(needs.iter().map(|need| self.check_one(need, node, variables.clone())));
+        let checks: Vec<_> =
+            needs.iter().map(|need| self.check_one(need, node, variables.clone())).collect();
         join_all(checks).await;
     }
 

@@ -53,9 +53,10 @@ pub(crate) async fn discover(cluster: &Cluster) -> Result<Vec<ServedGroup>, Clus
     let mut groups = Vec::new();
     for document in [&core, &others] {
         let listed = match json_str(&document["kind"]) {
-            "APIGroupDiscoveryList" => Vec::from_iter(
-                json_items(&document["items"]).iter().map(|group| aggregated_group(cluster, group)),
-            ),
+            "APIGroupDiscoveryList" => json_items(&document["items"])
+                .iter()
+                .map(|group| aggregated_group(cluster, group))
+                .collect::<Vec<_>>(),
             "APIVersions" => {
                 vec![
                     ask_group(
@@ -68,11 +69,10 @@ pub(crate) async fn discover(cluster: &Cluster) -> Result<Vec<ServedGroup>, Clus
             }
             "APIGroupList" => {
                 join_all(json_items(&document["groups"]).iter().map(|group| {
-                    let mut versions = Vec::from_iter(
-                        json_items(&group["versions"])
-                            .iter()
-                            .map(|entry| json_str(&entry["version"])),
-                    );
+                    let mut versions: Vec<_> = json_items(&group["versions"])
+                        .iter()
+                        .map(|entry| json_str(&entry["version"]))
+                        .collect();
                     versions
                         .sort_by_key(|version| group["preferredVersion"]["version"] != *version);
                     ask_group(cluster, json_str(&group["name"]), versions)

@@ -126,7 +126,7 @@ impl ClusterAccess {
     fn default_paths(&self) -> Vec<PathBuf> {
         let variable = std::env::var_os("KUBECONFIG");
         let listed = variable.iter().flat_map(std::env::split_paths);
-        let listed = Vec::from_iter(listed.filter(|path| !path.as_os_str().is_empty()));
+        let listed: Vec<_> = listed.filter(|path| !path.as_os_str().is_empty()).collect();
         if !listed.is_empty() {
             return listed;
         }
@@ -210,8 +210,8 @@ impl ClusterAccess {
         mut kubeconfig: Kubeconfig,
         files: Vec<PathBuf>,
     ) -> Result<SelectedContext, ClusterError> {
-        let context_names =
-            Vec::from_iter(kubeconfig.contexts.iter().map(|context| context.name.clone()));
+        let context_names: Vec<_> =
+            kubeconfig.contexts.iter().map(|context| context.name.clone()).collect();
         let cluster = self.cluster.clone();
         let current = kubeconfig.current_context.clone();
         let Some(name) = self.context.clone().or(current) else {
@@ -292,9 +292,8 @@ pub fn resolve_context(access: &ClusterAccess) -> Result<ResolvedContext, Cluste
 /// kubeconfig that cannot be read.
 pub fn secrets_of_current_context() -> Vec<String> {
     let access = ClusterAccess { cluster: String::new(), kubeconfig: None, context: None };
-    let files = Vec::from_iter(
-        access.default_paths().into_iter().filter(|path| path.is_file() || path.is_dir()),
-    );
+    let files: Vec<_> =
+        access.default_paths().into_iter().filter(|path| path.is_file() || path.is_dir()).collect();
     let selected = access
         .merge_files(&files, true)
         .and_then(|(all, files)| access.reduce_to_context(all, files));

@@ -24,7 +24,7 @@ pub(super) fn login_advice(selected: &SelectedContext) -> String {
     }
     match &*program {
         "" => {
-            let files = Vec::from_iter(selected.files.iter().map(|file| file.to_string_lossy()));
+            let files: Vec<_> = selected.files.iter().map(|file| file.to_string_lossy()).collect();
             format!("write new credentials to {}", files.join(" or "))
         }
         "aws" | "aws-iam-authenticator" => {

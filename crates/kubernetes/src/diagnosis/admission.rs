@@ -70,7 +70,7 @@ pub async fn add_mutation_sources(cluster: &Cluster, mutations: &mut [UnmetNeed]
         {
             unmet.proof += &format!(", from {name}");
         } else if !mutators.is_empty() {
-            let names = Vec::from_iter(mutators.iter().map(|(name, _)| name.clone()));
+            let names: Vec<_> = mutators.iter().map(|(name, _)| name.clone()).collect();
             unmet.proof += &format!("; pods pass through {}", abbreviated_list(&names));
         }
     }

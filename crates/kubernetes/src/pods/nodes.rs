@@ -17,7 +17,7 @@ pub(super) fn nodes_to_avoid(
 ) -> Vec<String> {
     let has_labels =
         |node: &Node| labels.iter().all(|(key, value)| node.labels().get(key) == Some(value));
-    let nodes = Vec::from_iter(nodes.into_iter().filter(has_labels).map(NodeView::from_node));
+    let nodes: Vec<_> = nodes.into_iter().filter(has_labels).map(NodeView::from_node).collect();
     let avoids_taints = nodes.iter().any(|node| node.is_usable() && has_capacity(node));
     let is_good = |node: &NodeView| {
         node.ready && !node.cordoned && (node.taints.is_empty() || !avoids_taints)

@@ -118,7 +118,7 @@ pub(crate) fn unscheduled_condition(status: &PodStatus) -> Option<&PodCondition>
 /// Joins `text` and the details that are present: `text: reason: message`.
 pub(crate) fn with_details<const N: usize>(text: &str, details: [Option<&str>; N]) -> String {
     let text = (!text.is_empty()).then_some(text);
-    Vec::from_iter(text.into_iter().chain(details.into_iter().flatten())).join(": ")
+    text.into_iter().chain(details.into_iter().flatten()).collect::<Vec<_>>().join(": ")
 }
 
 #[cfg(test)]

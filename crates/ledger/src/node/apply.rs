@@ -155,7 +155,7 @@ impl<L: ReadLog> Node<L> {
     /// the address of that one is empty, and the transport learns it from the member.
     pub(super) fn members(&self) -> BTreeMap<NodeId, String> {
         let outgoing = &self.raw_node.store().membership().outgoing;
-        let mut members = BTreeMap::from_iter(outgoing.iter().map(|id| (*id, String::new())));
+        let mut members: BTreeMap<_, _> = outgoing.iter().map(|id| (*id, String::new())).collect();
         let leaving = self.removed_member.iter().filter(|(id, _)| outgoing.contains(id));
         let known = leaving.map(|(id, member)| (id, member)).chain(self.ledger.members());
         members.extend(known.map(|(id, member)| (*id, member.address.clone())));

@@ -94,7 +94,7 @@ pub(crate) fn read(
             });
         }
         let text = String::from_utf8_lossy(&bytes);
-        let words = || Vec::from_iter(text.split_whitespace().take(5));
+        let words = || text.split_whitespace().take(5).collect::<Vec<_>>();
         match serde_json::from_str::<Event>(&text) {
             Ok(event) if !event.action.is_empty() => {
                 has_event = true;

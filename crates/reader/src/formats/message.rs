@@ -63,8 +63,12 @@ pub(crate) fn failed_attempt(
     let first = &mut failures[0];
     let stripped = attribute.trim().trim_end_matches('.');
     let stripped = stripped.strip_prefix(name).unwrap_or(stripped).trim_start();
-    let body =
-        Vec::from_iter(first.message.lines().filter(|line| !is_go_status_line(line))).join("\n");
+    let body = first
+        .message
+        .lines()
+        .filter(|line| !is_go_status_line(line))
+        .collect::<Vec<_>>()
+        .join("\n");
     let is_generic = GENERIC_MESSAGES.iter().any(|generic| generic.eq_ignore_ascii_case(stripped));
     let message = if is_generic && !body.trim().is_empty() { body.trim() } else { attribute };
     // Tools other than Ginkgo put the stack trace or the output in the failure's text.

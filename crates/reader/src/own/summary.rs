@@ -117,10 +117,11 @@ pub fn assemble(
 /// Ginkgo says `interrupted` for a stop, a cancel, a time limit, and a lost process. The summary tells them apart.
 fn explain_interruptions(run: &RunJson, target: &TargetJson, tests: &mut [Test]) {
     let interruption = Interruption::from_run_json(run, target);
-    let lost = BTreeSet::from_iter(target.lost_specs().map(|(spec, _)| collapse_white_space(spec)));
+    let lost: BTreeSet<_> =
+        target.lost_specs().map(|(spec, _)| collapse_white_space(spec)).collect();
     let with_cause = target.failures.iter().filter(|failure| failure.cause.is_some());
-    let with_cause =
-        BTreeSet::from_iter(with_cause.map(|failure| collapse_white_space(&failure.spec)));
+    let with_cause: BTreeSet<_> =
+        with_cause.map(|failure| collapse_white_space(&failure.spec)).collect();
     let state = SpecState::Interrupted;
     for Test { name, outcome, attempts, .. } in tests {
         let outcomes = attempts.iter_mut().map(|attempt| &mut attempt.outcome).chain([outcome]);
@@ -172,5 +173,5 @@ fn environment_facts(run: &RunJson, target: &TargetJson) -> BTreeMap<String, Str
 fn format_arguments(args: &[String]) -> String {
     let flags = args.chunk_by(|_, next| !next.starts_with('-')).map(|flag| flag.join(" "));
     let is_seed = |flag: &str| flag.trim_start_matches('-').starts_with("ginkgo.seed");
-    Vec::from_iter(flags.filter(|flag| !is_seed(flag))).join("\n")
+    flags.filter(|flag| !is_seed(flag)).collect::<Vec<_>>().join("\n")
 }

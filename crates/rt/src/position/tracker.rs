@@ -151,7 +151,7 @@ impl Tracker {
             .addresses
             .iter()
             .filter(|address| address.heard.is_some() && address.heard != address.ledger);
-        let given_up = Vec::from_iter(moved_on.filter_map(|address| address.ledger));
+        let given_up: Vec<_> = moved_on.filter_map(|address| address.ledger).collect();
         let ours = self.confirmed.ledger;
         let is_ours_up = self.is_settled
             && self

@@ -221,7 +221,7 @@ fn config(metadata: &ExportMetadata, plugins: &[&str], namespace: &str) -> Value
         "UUID": uuid(metadata),
         "Version": SONOBUOY_VERSION,
         "Namespace": namespace,
-        "Plugins": Vec::from_iter(plugins.iter().map(|name| json!({"name": name}))),
+        "Plugins": plugins.iter().map(|name| json!({"name": name})).collect::<Vec<_>>(),
     })
 }
 

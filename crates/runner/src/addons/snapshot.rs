@@ -89,8 +89,8 @@ impl SnapshotPlan {
         let repo_list = run.targets.iter().find_map(|target| target.suite.images.repo_list.clone());
         let suite_redactors = run.targets.iter().map(|target| Redactor::of(&target.suite));
         let redactors = suite_redactors.chain(plugins.into_iter().flat_map(PluginPlan::redactors));
-        let secrets =
-            BTreeSet::from_iter(redactors.flat_map(|redactor| redactor.secrets().to_vec()));
+        let secrets: BTreeSet<_> =
+            redactors.flat_map(|redactor| redactor.secrets().to_vec()).collect();
         let secrets = secrets.iter().map(|secret| encrypt_text(secret, notices)).collect();
         Ok(Self { format: FORMAT, clusters, journals, repo_list, secrets })
     }

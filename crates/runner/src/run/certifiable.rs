@@ -71,11 +71,10 @@ pub(super) fn certification_gaps(suite: &Catalog, lists: &KnownCatalogs) -> Vec<
     let required = required_list
         .required_tests(Some(minor))
         .filter(|test| required_list.dropped_by(test).is_none());
-    let required = Vec::from_iter(required.map(|test| collapse_white_space(&test.text)));
+    let required: Vec<_> = required.map(|test| collapse_white_space(&test.text)).collect();
     let total_phrase = format!("of the {} tests in {}", required.len(), required_list.origin);
-    let missing = Vec::from_iter(
-        required.iter().filter(|text| !is_selected_by_text.contains_key(*text)).cloned(),
-    );
+    let missing: Vec<_> =
+        required.iter().filter(|text| !is_selected_by_text.contains_key(*text)).cloned().collect();
     if !missing.is_empty() {
         let names = missing[..missing.len().min(MAX_NAMED_TESTS)].join("; ");
         let more = if missing.len() > MAX_NAMED_TESTS { "; …" } else { "" };

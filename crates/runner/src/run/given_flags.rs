@@ -86,8 +86,8 @@ impl GivenFlags {
         self.add_clusters(clusters);
         // These values may be paths, so make them absolute. That is harmless for a release or a registry name, because
         // the result is only compared.
-        self.add_paths("--suite", &Vec::from_iter(suite.iter().map(PathBuf::from)));
-        self.add_paths("--registry", &Vec::from_iter(registry.iter().map(PathBuf::from)));
+        self.add_paths("--suite", &suite.iter().map(PathBuf::from).collect::<Vec<_>>());
+        self.add_paths("--registry", &registry.iter().map(PathBuf::from).collect::<Vec<_>>());
         self.add("--focus", BTreeSet::from_iter(focus));
         self.add("--skip", BTreeSet::from_iter(skip));
         self.add("--label-filter", label_filter);

@@ -125,9 +125,8 @@ pub(super) async fn find_failures(
             for (cluster, passed) in superseded {
                 let in_catalog =
                     passed.iter().filter(|spec| (spec.0 as usize) < catalog.specs.len());
-                let texts = Vec::from_iter(
-                    in_catalog.map(|index| catalog.full_text(CatalogIndex(index.0))),
-                );
+                let texts: Vec<_> =
+                    in_catalog.map(|index| catalog.full_text(CatalogIndex(index.0))).collect();
                 let mut target = TargetSpec { clusters: vec![cluster.0], ..target.clone() };
                 let description = &target_report.suite.suite_description;
                 focus_on_specs(&mut target.suite, description, texts.iter().map(String::as_str))?;

@@ -98,15 +98,15 @@ fn candidates(
         };
         let chosen = resolve_cluster_flags(selection)
             .or_else(|error| clusters.iter().find_map(in_own_file).ok_or(error));
-        return Ok(Vec::from_iter(chosen?.into_iter().map(|chosen| vec![chosen])));
+        return Ok(chosen?.into_iter().map(|chosen| vec![chosen]).collect::<Vec<_>>());
     }
     let files: Vec<Option<&PathBuf>> = if selection.kubeconfig.is_empty() {
         vec![None]
     } else {
         selection.kubeconfig.iter().map(Some).collect()
     };
-    let mut contexts =
-        Vec::from_iter(clusters.iter().filter_map(|cluster| cluster.context.as_ref()));
+    let mut contexts: Vec<_> =
+        clusters.iter().filter_map(|cluster| cluster.context.as_ref()).collect();
     contexts.sort();
     contexts.dedup();
     let mut candidates = Vec::new();
@@ -116,8 +116,8 @@ fn candidates(
             let context = Vec::from_iter(context.cloned());
             resolve_cluster_flags(&ClusterSelection { kubeconfig, context })
         };
-        let named =
-            Vec::from_iter(contexts.iter().filter_map(|context| resolve(Some(context)).ok()));
+        let named: Vec<_> =
+            contexts.iter().filter_map(|context| resolve(Some(context)).ok()).collect();
         if named.is_empty() {
             candidates.push(resolve(None)?);
         }

@@ -71,7 +71,7 @@ impl SpecsToRerun {
         }
         let process = |attempt: &Attempt| attempt.span.map(|span| (attempt.session, span.process));
         let failed = earlier.tests.iter().filter(|test| is_spec(test) && test.has_failed());
-        let failed = BTreeSet::from_iter(failed.flat_map(|test| &test.attempts).map(process));
+        let failed: BTreeSet<_> = failed.flat_map(|test| &test.attempts).map(process).collect();
         let is_unknown = earlier.has_lost_processes || failed.contains(&None);
         let passed =
             earlier.specs().filter(|test| is_spec(test) && test.outcome.failed() == Some(false));

@@ -54,7 +54,7 @@ impl RunStartup {
     ) -> Result<(), Error> {
         let is_selected =
             |target: &&TargetSpec| run.only_target.as_ref().is_none_or(|name| *name == target.name);
-        let mut targets = Vec::from_iter(file.run.targets.iter().filter(is_selected).cloned());
+        let mut targets: Vec<_> = file.run.targets.iter().filter(is_selected).cloned().collect();
         if targets.is_empty() {
             return Ok(());
         }

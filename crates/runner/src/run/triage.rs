@@ -79,7 +79,8 @@ pub(super) async fn classify_failures(
                     .iter()
                     .all(|problem| !problem.target.is_empty() && problem.target != *target)
             };
-            let targets = BTreeSet::from_iter(triage.test_main_unchecked.extract_if(.., may_pass));
+            let targets: BTreeSet<_> =
+                triage.test_main_unchecked.extract_if(.., may_pass).collect();
             if !targets.is_empty() {
                 let follow_up = FollowUpRun::new(spec, &results, control, &run.notices)?;
                 triage

@@ -168,7 +168,7 @@ impl ClusterDiagnoses {
                 )
             });
             let versions = join_all(versions).await;
-            let versions = Vec::from_iter(versions.iter().map(Option::as_deref));
+            let versions: Vec<_> = versions.iter().map(Option::as_deref).collect();
             let release = release.as_deref();
             let registry = options.registry.as_deref();
             pulls::images_by_cluster(release, registry, run_file.as_mut(), &versions, notices)

@@ -24,13 +24,15 @@ pub(super) fn plugin_result_items(directory: &Path, plugin: &PluginJson) -> Vec<
         limit_details(&mut item, &mut bytes_left);
         if plugin.result_format == ResultFormat::Raw { item } else { item.with("type", "file") }
     };
-    let mut pods = Vec::from_iter(plugin.pods.iter().map(|pod| {
-        match (&pod.error, result_files(directory, plugin, &pod.node)) {
+    let mut pods: Vec<_> = plugin
+        .pods
+        .iter()
+        .map(|pod| match (&pod.error, result_files(directory, plugin, &pod.node)) {
             (Some(error), _) => vec![failure_item(error).with("file", &pod_error_path(pod))],
             (None, Ok(files)) => files.iter().map(&mut placed_item).collect(),
             (None, Err(error)) => vec![failure_item(&format_error_chain(&error))],
-        }
-    }));
+        })
+        .collect();
     if !plugin.has_complete_results()
         && !pods.iter().flatten().flat_map(SonobuoyItem::leaves).any(SonobuoyItem::has_failed)
     {

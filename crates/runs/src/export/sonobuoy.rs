@@ -55,7 +55,7 @@ pub fn sonobuoy_archive(
         E2E_PLUGIN if suite_files.is_some() => format!("{E2E_PLUGIN}-plugin"),
         name => name.to_owned(),
     };
-    let user_plugin_names = Vec::from_iter(plugins.iter().map(name));
+    let user_plugin_names: Vec<_> = plugins.iter().map(name).collect();
     let journals = first_snapshot.filter(|_| {
         journals_as_plugin && !user_plugin_names.iter().any(|name| name == JOURNAL_PLUGIN)
     });

@@ -32,8 +32,8 @@ pub async fn site_clusters(
 ) -> Result<Option<BTreeSet<String>>, Error> {
     let endpoint = location.endpoint.as_deref().unwrap_or_default();
     let Some(site) = site::directory_from_endpoint(endpoint) else { return Ok(None) };
-    let mut clusters =
-        BTreeSet::from_iter(count_workers(endpoint, &location.tls, notices).await?.into_keys());
+    let mut clusters: BTreeSet<_> =
+        count_workers(endpoint, &location.tls, notices).await?.into_keys().collect();
     clusters.extend(site::deployed_clusters(site).await?);
     if clusters.is_empty() {
         return Err(Error::environment("the site has no worker yet")

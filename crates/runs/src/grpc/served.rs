@@ -94,7 +94,7 @@ impl RunClient {
             return Ok(prefix);
         }
         let rows = self.coordinator.list_runs(ListRunsRequest {}).await?.into_inner().runs;
-        let mut runs = Vec::from_iter(rows.into_iter().map(|row| row.run));
+        let mut runs: Vec<_> = rows.into_iter().map(|row| row.run).collect();
         runs.retain(|run| run.starts_with(&prefix));
         if runs.contains(&prefix) {
             return Ok(prefix);

@@ -56,7 +56,9 @@ impl DurationImport {
     /// The number of imported specs that [`Self::history`] dropped because of its size limits.
     pub fn dropped_spec_count(&self, history: &History) -> usize {
         let durations = self.measurements.iter().flat_map(|measurement| &measurement.durations);
-        BTreeSet::from_iter(durations.map(|duration| collapse_white_space(&duration.spec)))
+        durations
+            .map(|duration| collapse_white_space(&duration.spec))
+            .collect::<BTreeSet<_>>()
             .len()
             .saturating_sub(history.spec_count())
     }

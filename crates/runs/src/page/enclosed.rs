@@ -19,7 +19,7 @@ use crate::paste::RunAt;
 pub(super) fn render_enclosed_run(path: &Path) -> Result<Option<String>, Error> {
     let unpacked = UnpackedRuns::at(path)?;
     let own = unpacked.locations.iter().filter(|place| place.kind == RunLocationKind::Own);
-    let own = Vec::from_iter(own.map(|place| RunDirectory::at(&place.path)));
+    let own: Vec<_> = own.map(|place| RunDirectory::at(&place.path)).collect();
     let is_incomplete = |run: &&RunDirectory| {
         !OwnRun::in_directory(run.path()).is_ok_and(|own| own.conclusion.is_complete())
     };

@@ -109,9 +109,8 @@ pub(super) async fn fetch_run_with_summary(
         !summary.is_repeated() && target.suite.is_some() && target.verdict.is_some()
     };
     let reports = fetch::fetch_reports(&client.results, summary, has_ended).await?;
-    let failing = Vec::from_iter(
-        reports.iter().map(|report| report.as_ref().is_ok_and(TargetReport::has_failure)),
-    );
+    let failing: Vec<_> =
+        reports.iter().map(|report| report.as_ref().is_ok_and(TargetReport::has_failure)).collect();
     let findings = fetch_findings(client, summary, &failing, scratch).await;
     let mut run = own::assemble(summary, reports, scratch, scratch);
     let expected = match RunRequest::fetch(client).await {

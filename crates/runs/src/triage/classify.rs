@@ -233,8 +233,8 @@ fn unexcused_problems(
     }
     // A spec that fails, and then reaches its `specTimeout` in its clean-up, has the report of an ordinary failure.
     let timed_out = target.failures.iter().filter(|failure| failure.cause.is_some());
-    let timed_out =
-        BTreeSet::from_iter(timed_out.map(|failure| collapse_white_space(&failure.spec)));
+    let timed_out: BTreeSet<_> =
+        timed_out.map(|failure| collapse_white_space(&failure.spec)).collect();
     for (index, spec) in report.specs.iter().enumerate() {
         let has_timed_out = || timed_out.contains(&collapse_white_space(spec.id.text()));
         let kind = match spec.outcome {

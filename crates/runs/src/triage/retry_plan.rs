@@ -376,7 +376,7 @@ impl FailedSpec {
         let clusters_where = |has_passed| {
             let others =
                 self.other_clusters.iter().filter(|other| other.has_passed == Some(has_passed));
-            Vec::from_iter(others.map(|other| &other.cluster))
+            others.map(|other| &other.cluster).collect::<Vec<_>>()
         };
         let passing = clusters_where(true);
         let failing = clusters_where(false);

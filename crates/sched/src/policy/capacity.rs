@@ -190,7 +190,7 @@ impl Run {
             .filter(|entry| self.has_reserved_worker(target, *entry));
         let cleaning = cluster.cleanups.values().flat_map(|job| &job.groups);
         let blocked = cleaning.filter(|(entry, _)| *entry == target).map(|(_, group)| *group);
-        let held_back = BTreeSet::from_iter(reserved.chain(blocked));
+        let held_back: BTreeSet<_> = reserved.chain(blocked).collect();
         let count_waiting = |is_skip_retry: bool| {
             let is_counted = |entry: &Group| {
                 entry.skip_retry.is_some() == is_skip_retry && predicate(&entry.plan)

@@ -67,8 +67,8 @@ impl Run {
         let mut work_per_process = Vec::new();
         for other in self.sessions_of(id).filter(|other| !other.declines_parallel_groups) {
             let serving = other.processes.values().filter(|process| process.accepts_groups());
-            let mut session_work =
-                Vec::from_iter(serving.map(|process| self.remaining_work(process)));
+            let mut session_work: Vec<_> =
+                serving.map(|process| self.remaining_work(process)).collect();
             if other.id != session.id {
                 // Do not count processes that the other cluster's concurrency limit keeps idle.
                 let starting = other.starting_processes().count();

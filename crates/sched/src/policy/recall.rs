@@ -74,9 +74,8 @@ impl Run {
         if_worthwhile(total - longest?.expected.0.max(total / (extra_clusters + 1)))?;
         let waiting =
             first_process.waiting_serial_attempts().map(|attempt| &target.groups[&attempt.group]);
-        let waiting = Vec::from_iter(
-            waiting.filter(|group| !group.was_skipped_or_lost()).map(|group| &group.plan),
-        );
+        let waiting: Vec<_> =
+            waiting.filter(|group| !group.was_skipped_or_lost()).map(|group| &group.plan).collect();
         let total: Duration = waiting.iter().map(|plan| plan.expected).sum();
         if_worthwhile(
             total

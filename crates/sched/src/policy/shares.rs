@@ -32,15 +32,16 @@ impl Run {
         };
         // Twins (groups with the same spec text) must be in the same share. If one twin is unavailable, skip them all.
         let twins = target.serial_groups(|group| group.plan.twin.is_some());
-        let blocked_twins = BTreeSet::from_iter(
-            twins.filter(|group| is_unavailable(group)).filter_map(|group| group.plan.twin),
-        );
+        let blocked_twins: BTreeSet<_> = twins
+            .filter(|group| is_unavailable(group))
+            .filter_map(|group| group.plan.twin)
+            .collect();
         let has_blocked_twin =
             |group: &Group| group.plan.twin.is_some_and(|twin| blocked_twins.contains(&twin));
         let eligible = target.serial_groups(|group| {
             !is_assigned(group) && !has_blocked_twin(group) && is_eligible(group)
         });
-        let eligible = Vec::from_iter(eligible.filter(|group| !is_unavailable(group)));
+        let eligible: Vec<_> = eligible.filter(|group| !is_unavailable(group)).collect();
         // Take every group that was skipped or lost elsewhere, because other clusters may not be allowed to run it.
         let tried_twins = eligible
             .iter()
@@ -52,7 +53,7 @@ impl Run {
                 || group.plan.twin.is_some_and(|group| tried_twins.contains(&group))
         };
         let (retries, first_attempts): (Vec<_>, Vec<_>) = eligible.into_iter().partition(is_retry);
-        let mut share = BTreeSet::from_iter(retries.iter().map(|group| group.plan.id));
+        let mut share: BTreeSet<_> = retries.iter().map(|group| group.plan.id).collect();
         if first_attempts.is_empty() {
             return share;
         }

@@ -170,7 +170,7 @@ impl GroupPool {
         *longest = Some(duration);
         let is_guess =
             |id: &GroupId| self.entries.get(id).is_some_and(|entry| entry.0.has_guessed_duration);
-        for id in Vec::from_iter(members.iter().copied().filter(is_guess)) {
+        for id in members.iter().copied().filter(is_guess).collect::<Vec<_>>() {
             if let Some((kind, expected, weighted_time)) = self.remove(id) {
                 self.insert(id, kind, expected, weighted_time);
             }

@@ -41,12 +41,15 @@ impl AttemptTallies {
         known_failures: BTreeSet<SpecIndex>,
         record: Option<&RunRecord>,
     ) -> Self {
-        let mut recovered_attempts = Vec::from_iter(record.into_iter().flat_map(|record| {
-            let attempts = record.attempts().filter(|(id, _)| id.target == target);
-            attempts.filter_map(|(id, attempt)| {
-                Some((id, record.cluster_of(attempt)?, attempt.clone()))
+        let mut recovered_attempts: Vec<_> = record
+            .into_iter()
+            .flat_map(|record| {
+                let attempts = record.attempts().filter(|(id, _)| id.target == target);
+                attempts.filter_map(|(id, attempt)| {
+                    Some((id, record.cluster_of(attempt)?, attempt.clone()))
+                })
             })
-        }));
+            .collect();
         recovered_attempts.sort_by_key(|(.., attempt)| {
             let reports = attempt.received.values().map(|report| report.payload.index);
             reports.fold(attempt.handed_out, u64::max)

@@ -25,7 +25,7 @@ impl Run {
             let requesting = self.processes_of(target).filter(|(session, suite_process)| {
                 self.candidate(session, suite_process).is_requesting()
             });
-            let processes = Vec::from_iter(requesting.map(|(_, process)| process.id));
+            let processes: Vec<_> = requesting.map(|(_, process)| process.id).collect();
             // Serve idle processes first. The remaining groups can be queued on busy ones.
             for is_idle_round in [true, false] {
                 let mut full_session = None;

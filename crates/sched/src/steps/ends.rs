@@ -218,8 +218,9 @@ impl Run {
             }
         }
         let worker_processes = self.processes().filter(|(_, process)| process.worker == *id);
-        for (cluster, id) in
-            Vec::from_iter(worker_processes.map(|(session, process)| (session.cluster, process.id)))
+        for (cluster, id) in worker_processes
+            .map(|(session, process)| (session.cluster, process.id))
+            .collect::<Vec<_>>()
         {
             let Some(process) = self.remove_process(id, end, false) else {
                 continue;

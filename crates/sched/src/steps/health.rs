@@ -30,7 +30,7 @@ impl Run {
             .iter()
             .filter(|(_, target)| target.tracks_cluster_health() && target.can_start_groups());
         for id in Vec::from_iter(tracked.map(|(id, _)| *id)) {
-            let sessions = Vec::from_iter(self.sessions_of(id).map(|session| session.id));
+            let sessions: Vec<_> = self.sessions_of(id).map(|session| session.id).collect();
             sessions.iter().for_each(|session| self.check_before_suite_stall(*session));
             self.update_availability(id);
             for session in sessions {

@@ -136,11 +136,15 @@ impl Run {
             }
         }
         let has_failed = target.had_failure || target.groups.values().any(|group| group.has_failed);
-        let live = Vec::from_iter(target.groups.iter().flat_map(|(&group, state)| {
-            state.live_attempts.iter().map(move |live| {
-                (AttemptId { target: id, group, number: live.number }, live.process)
+        let live: Vec<_> = target
+            .groups
+            .iter()
+            .flat_map(|(&group, state)| {
+                state.live_attempts.iter().map(move |live| {
+                    (AttemptId { target: id, group, number: live.number }, live.process)
+                })
             })
-        }));
+            .collect();
         // After a failover, an earlier failure still triggers fail-fast. After a resume it does not, because the user
         // has asked to continue.
         if has_failed && self.fail_fast && self.failover.is_some() {

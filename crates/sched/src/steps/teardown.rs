@@ -52,7 +52,7 @@ impl Run {
     /// Kills the processes of all workers that are shutting down.
     pub(crate) fn cut_teardown_short(&mut self) {
         let leaving = self.processes().filter(|(_, process)| self.is_on_stopping_worker(process));
-        for id in Vec::from_iter(leaving.map(|(_, process)| process.id)) {
+        for id in leaving.map(|(_, process)| process.id).collect::<Vec<_>>() {
             self.stop_process(id, StopMode::Kill, StopReason::SessionUnusable);
         }
     }

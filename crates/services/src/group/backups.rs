@@ -96,7 +96,7 @@ impl AggregatorGroup {
         let all = self.describe().await?.members;
         let mut members = try_join_all(self.endpoints.each_server().map(Restoring::start)).await?;
         let first_answers = try_join_all(members.iter_mut().map(Restoring::answer)).await?;
-        let reached = BTreeSet::from_iter(first_answers.iter().map(|member| &member.node));
+        let reached: BTreeSet<_> = first_answers.iter().map(|member| &member.node).collect();
         if !all.keys().eq(reached) || first_answers.iter().any(|member| member.members != all) {
             let all = Vec::from_iter(all.into_values()).join(", ");
             return Err(Error::input(format!(

@@ -47,7 +47,7 @@ pub fn group_into_targets<'a>(
         let mut target = select_parts(parts.clone(), labels, invocations);
         target.problems.extend(describe_missing_shards(&target, &by_target));
         let values = labels.values().filter(|_| with_labels).map(String::as_str);
-        let name = Vec::from_iter([*name].into_iter().chain(values)).join("-");
+        let name = [*name].into_iter().chain(values).collect::<Vec<_>>().join("-");
         let mut with_files =
             parts.iter().filter_map(Part::target_summary).filter(|summary| !summary.dir.is_empty());
         let dir = with_files.next().filter(|_| !with_labels);
@@ -93,7 +93,7 @@ pub fn drop_earlier_pipelines(
 /// Sanitizes a name for use as a directory name.
 fn directory_name(name: &str) -> String {
     let words = name.split(|c: char| !c.is_ascii_alphanumeric() && !"._".contains(c));
-    let dir = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
+    let dir = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
     match multibeam_text::truncate_to_bytes(dir.trim_start_matches(['.', '_']), 200) {
         "" => "target".to_owned(),
         dir => dir.to_owned(),

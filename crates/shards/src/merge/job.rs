@@ -84,26 +84,30 @@ impl Job {
     pub(super) fn parts(&self, job: usize) -> Vec<Part<'_>> {
         match (&self.record, &self.summary) {
             (Some(record), _) => self.parts_of_shard(job, record),
-            (None, Ok(run)) => Vec::from_iter(run.targets.iter().map(|target| {
-                let shard = Shard::from_labels(&target.labels);
-                let mut labels = target.labels.clone();
-                let summary = match labels.remove(SHARD_LABEL) {
-                    Some(_) if target.suite.is_some() => Err(PartError::NoRecord),
-                    _ => Ok((run, target)),
-                };
-                Part {
-                    job,
-                    shard,
-                    run: &run.run,
-                    job_files: self,
-                    run_name: &run.name,
-                    target_name: &target.name,
-                    labels,
-                    started: run.started,
-                    division_record: None,
-                    summary,
-                }
-            })),
+            (None, Ok(run)) => run
+                .targets
+                .iter()
+                .map(|target| {
+                    let shard = Shard::from_labels(&target.labels);
+                    let mut labels = target.labels.clone();
+                    let summary = match labels.remove(SHARD_LABEL) {
+                        Some(_) if target.suite.is_some() => Err(PartError::NoRecord),
+                        _ => Ok((run, target)),
+                    };
+                    Part {
+                        job,
+                        shard,
+                        run: &run.run,
+                        job_files: self,
+                        run_name: &run.name,
+                        target_name: &target.name,
+                        labels,
+                        started: run.started,
+                        division_record: None,
+                        summary,
+                    }
+                })
+                .collect::<Vec<_>>(),
             (None, Err(_)) => Vec::new(),
         }
     }

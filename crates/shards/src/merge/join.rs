@@ -136,7 +136,7 @@ fn partial_skip_problem(valid_parts: &[ValidPart<'_>]) -> Option<String> {
         .filter(|shard| shard.target.specs.as_ref().is_some_and(|specs| specs.selected > 0));
     let (skipped, ran): (Vec<&ValidPart<'_>>, Vec<&ValidPart<'_>>) =
         with_specs.partition(|shard| shard.report.was_skipped_in_before_suite());
-    let skipped = Vec::from_iter(skipped.iter().map(|shard| shard.part));
+    let skipped: Vec<_> = skipped.iter().map(|shard| shard.part).collect();
     (!skipped.is_empty() && !ran.is_empty()).then(|| {
         format!(
             "the suite has skipped itself in {}, but not in the others",

@@ -79,7 +79,7 @@ impl MergedSummary {
 
     /// Adds a target.
     pub fn add(&mut self, target: &MergedTarget<'_>, joined: &JoinedReport) {
-        let used = Vec::from_iter(joined.used.iter().map(|index| &target.parts[*index]));
+        let used: Vec<_> = joined.used.iter().map(|index| &target.parts[*index]).collect();
         let suite = joined.suite.as_ref();
         let first = used.first().and_then(|part| part.target_summary());
         // As in any run, a target that a stop has interrupted has not ended.
@@ -159,7 +159,7 @@ impl MergedSummary {
     /// Marks the run as incomplete unless it has `expected` targets, and returns the problem. Without this check, a
     /// target would go unnoticed if none of its jobs left any results.
     pub fn check_target_count(&mut self, expected: usize) -> Option<String> {
-        let names = Vec::from_iter(self.run.targets.iter().map(|target| &target.name));
+        let names: Vec<_> = self.run.targets.iter().map(|target| &target.name).collect();
         (names.len() != expected).then_some(())?;
         let problem = format!(
             "expected {}, found {}: {}",
@@ -181,7 +181,7 @@ impl MergedSummary {
         // target's name.
         let parts = || targets.iter().flat_map(|target| &target.parts);
         record.targets.retain(|name, _| parts().all(|part| part.target_name != name));
-        let missing = Vec::from_iter(record.targets.keys().cloned());
+        let missing: Vec<_> = record.targets.keys().cloned().collect();
         for target in targets {
             let jobs = target.parts.iter().map(|part| part.run.to_owned()).collect();
             record.targets.insert(
@@ -282,15 +282,18 @@ fn sharding_notes(used: &[&Part<'_>]) -> Vec<String> {
     let jobs = count(shard.count() as usize, "job");
     let mut notes =
         vec![format!("it was sharded over {jobs}, and merged from {}", join_with_and(used))];
-    let arguments = Vec::from_iter(
-        used.iter().filter_map(|part| Some(&part.target_summary()?.suite.as_ref()?.arguments)),
-    );
+    let arguments: Vec<_> = used
+        .iter()
+        .filter_map(|part| Some(&part.target_summary()?.suite.as_ref()?.arguments))
+        .collect();
     for (part, part_args) in
         used.iter().zip(&arguments).skip(1).filter(|(_, part_args)| **part_args != arguments[0])
     {
-        let difference = |args: &[String], excluded: &[String]| match Vec::from_iter(
-            args.iter().filter(|name| !excluded.contains(name)),
-        ) {
+        let difference = |args: &[String], excluded: &[String]| match args
+            .iter()
+            .filter(|name| !excluded.contains(name))
+            .collect::<Vec<_>>()
+        {
             none if none.is_empty() => "none".to_owned(),
             some => join_with_and(&some),
         };

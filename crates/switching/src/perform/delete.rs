@@ -152,8 +152,9 @@ async fn wait_for_deletion(
         if terminating.is_empty() {
             return Ok(());
         }
-        let names =
-            join_with_and(&Vec::from_iter(terminating.into_iter().map(|namespace| namespace.name)));
+        let names = join_with_and(
+            &terminating.into_iter().map(|namespace| namespace.name).collect::<Vec<_>>(),
+        );
         if started_at.elapsed() >= limit {
             return Err(Error::environment(format!(
                 "timed out waiting, and these namespaces are still terminating: {names}"

@@ -76,7 +76,7 @@ impl Health {
         let share =
             healthy.saturating_mul(100).checked_div(total).map(|percent| format!(" ({percent}%)"));
         let mut text = format!("{title} health: {healthy}/{total}{}\n", share.unwrap_or_default());
-        let mut failed = Vec::from_iter(self.details.iter().filter(|member| !member.healthy));
+        let mut failed: Vec<_> = self.details.iter().filter(|member| !member.healthy).collect();
         failed.sort_by_key(|member| (&member.namespace, &member.name));
         if !failed.is_empty() {
             let _ = writeln!(text, "Details for failed {kind}:");

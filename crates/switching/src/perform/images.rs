@@ -63,10 +63,10 @@ pub(super) async fn run_task(
                 return Ok(false);
             };
             let suite = has_suite.then(|| conformance_image_name(OFFICIAL_REGISTRY, &release));
-            let images = BTreeSet::from_iter(listed.lines().chain(suite.as_deref()));
+            let images: BTreeSet<_> = listed.lines().chain(suite.as_deref()).collect();
             return print_escaped(
                 out,
-                &String::from_iter(images.into_iter().flat_map(|image| [image, "\n"])),
+                &images.into_iter().flat_map(|image| [image, "\n"]).collect::<String>(),
             );
         }
         ImagesTask::Pull => command.words.push(pull_dir.to_string_lossy().into_owned()),
@@ -83,7 +83,7 @@ pub(super) async fn run_task(
             let default_list = default_repo_list();
             let file = cache.join(format!("{}.yaml", registry.replace('/', "_")));
             let keys = default_list.lines().filter_map(|line| line.split(':').next());
-            let list = String::from_iter(keys.map(|key| format!("{key}: {registry}\n")));
+            let list: String = keys.map(|key| format!("{key}: {registry}\n")).collect();
             write_file(&file, list.as_bytes())?;
             command.env.push((REPO_LIST_ENV, file.to_string_lossy().into_owned()));
         }

@@ -60,7 +60,7 @@ impl<'a> PodLogPrinter<'a> {
         {
             for node in plugin.pods.iter().map(|pod| &pod.node) {
                 let files = fs::read_dir(directory.join(LOGS).join(node)).into_iter().flatten();
-                let files = BTreeSet::from_iter(files.flatten().map(|entry| entry.path()));
+                let files: BTreeSet<_> = files.flatten().map(|entry| entry.path()).collect();
                 for file in files.iter().filter(|file| is_log_file(file)) {
                     let new = self.printed.entry(file.clone()).or_default().read_new(file)?;
                     if !new.is_empty() {

@@ -141,7 +141,7 @@ impl ProgressLines {
         let table = table(status, true);
         let time = jiff::Zoned::now().strftime("%H:%M:%S");
         let new = table.lines().filter(|line| self.seen.insert(line.replace(' ', "")));
-        print_escaped(out, &String::from_iter(new.map(|line| format!("{time} {line}\n"))))
+        print_escaped(out, &new.map(|line| format!("{time} {line}\n")).collect::<String>())
     }
 }
 
@@ -222,9 +222,8 @@ fn ended_status(run_link: &CurrentRunLink, run_results: &OwnRun) -> Result<Statu
         let results = summaries.results(&plugin)?;
         let is_node =
             |item: &&SonobuoyItem| item.meta.get("type").is_some_and(|kind| kind == "node");
-        let mut nodes = Vec::from_iter(
-            results.items.iter().filter(is_node).map(|node| (node.name.as_str(), node)),
-        );
+        let mut nodes: Vec<_> =
+            results.items.iter().filter(is_node).map(|node| (node.name.as_str(), node)).collect();
         if nodes.is_empty() {
             nodes.push((JOB_NODE_NAME, &results));
         }
@@ -285,7 +284,7 @@ fn table(status: &Status, show_all: bool) -> String {
     let width = |column: usize| rows.iter().map(|row| row[column].len() + 3).max().unwrap_or(0);
     let widths = [0, 1, 2, 3, 4].map(width);
     let line = |row: &[String; 5]| {
-        String::from_iter(row.iter().zip(widths).map(|(cell, width)| format!("{cell:>width$}")))
+        row.iter().zip(widths).map(|(cell, width)| format!("{cell:>width$}")).collect::<String>()
             + "\n"
     };
     // Scripts match these sentences.

@@ -91,7 +91,7 @@ pub(super) fn key_that_needs_pod(definition: &Value) -> Option<&'static str> {
             || !variable["valueFrom"].is_null()
     };
     let is_usual_command =
-        match Vec::from_iter(json_items(&container["command"]).iter().map(json_str))[..] {
+        match json_items(&container["command"]).iter().map(json_str).collect::<Vec<_>>()[..] {
             [] => true,
             [command] => E2E_COMMANDS.contains(&command),
             _ => false,
@@ -205,7 +205,7 @@ pub(super) fn write_e2e(
             .map_or(" ", String::as_str)
             .to_owned();
         let given = e2e.env.remove(EXTRA_ARGS).filter(|args| !args.is_empty());
-        let args = Vec::from_iter(given.into_iter().chain(e2e.suite_args.clone()));
+        let args: Vec<_> = given.into_iter().chain(e2e.suite_args.clone()).collect();
         e2e.set_env(EXTRA_ARGS, args.join(&separator));
     }
     let mut variables = Vec::from_iter(json_items(&definition["spec"]["env"]).iter().cloned());

@@ -72,7 +72,7 @@ impl Config {
         let plugins = self
             .plugins
             .as_ref()
-            .map(|names| Vec::from_iter(names.iter().map(|name| json!({"name": name}))));
+            .map(|names| names.iter().map(|name| json!({"name": name})).collect::<Vec<_>>());
         json!({
             "Description": "DEFAULT", "UUID": "", "Version": SONOBUOY_VERSION, "ResultsDir": "/tmp/sonobuoy/results",
             "Resources": null, "Filters": {"Namespaces": ".*", "LabelSelector": ""},

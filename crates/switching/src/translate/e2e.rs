@@ -88,7 +88,10 @@ impl E2eSettings {
         let separator = self.take_env(SEPARATOR).unwrap_or_else(|| " ".to_owned());
         let mut split = |name| {
             let text = self.take_env(name).unwrap_or_default();
-            Vec::from_iter(text.split(&separator).filter(|arg| !arg.is_empty()).map(str::to_owned))
+            text.split(&separator)
+                .filter(|arg| !arg.is_empty())
+                .map(str::to_owned)
+                .collect::<Vec<_>>()
         };
         let ginkgo_args = split("E2E_EXTRA_GINKGO_ARGS");
         let suite_args = split(EXTRA_ARGS);

@@ -103,7 +103,7 @@ pub fn hydrophone(
 fn parse_action(flags: &mut Flags, scope: &CurrentRunScope) -> Result<Action, Error> {
     let exclusive_flags = ["conformance", "focus", "cleanup", "list-images"];
     if let [first, second, ..] =
-        Vec::from_iter(exclusive_flags.iter().filter(|task| flags.has(task)))[..]
+        exclusive_flags.iter().filter(|task| flags.has(task)).collect::<Vec<_>>()[..]
     {
         return Err(Error::input(format!("expected either --{first} or --{second}")));
     }

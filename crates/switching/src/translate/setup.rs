@@ -202,7 +202,7 @@ impl Setup {
                         return Err(Error::input(format!("no spec has failed in {value}")));
                     }
                     // Without an anchor, because JUnit trims names, and a release may add a tag.
-                    let patterns = Vec::from_iter(specs.iter().map(|spec| quote_meta(spec)));
+                    let patterns: Vec<_> = specs.iter().map(|spec| quote_meta(spec)).collect();
                     e2e.set_env(FOCUS, patterns.join("|"));
                     e2e.set_env(SKIP, "");
                 }

@@ -144,7 +144,7 @@ async fn translate(
 ) -> Result<Request, Error> {
     let mut flags = Flags::parse(args, &SYNTAX)?;
     let positional = std::mem::take(&mut flags.positional);
-    let positional = Vec::from_iter(positional.iter().map(String::as_str));
+    let positional: Vec<_> = positional.iter().map(String::as_str).collect();
     let wants_help =
         flags.take_bool("help")? || positional.first() == Some(&"help") || args.is_empty();
     let positional = positional.strip_prefix(&["help"]).unwrap_or(&positional);
@@ -294,7 +294,7 @@ fn translate_images(flags: &mut Flags, task: &str) -> Result<Action, Error> {
     let release = take_release(flags)?;
     let dry_run = flags.take_bool("dry-run")?;
     let plugins = flags.take_values("plugin");
-    let plugins = Vec::from_iter(plugins.iter().flat_map(|list| list.split(',')));
+    let plugins: Vec<_> = plugins.iter().flat_map(|list| list.split(',')).collect();
     if let Some(other) = plugins.iter().find(|name| !["e2e", "systemd-logs"].contains(name)) {
         let hint = "`multibeam images mirror` copies any image";
         return Err(unsupported(&format!("the images of {other}"), hint));

@@ -198,7 +198,7 @@ fn definitions(setup: Setup, host: &impl Host) -> Result<Vec<Value>, Error> {
     ] {
         e2e.env.entry(name.to_owned()).or_insert_with(|| value.to_owned());
     }
-    let mut plugins = Vec::from_iter(own.iter().map(|plugin| plugin.definition.to_document()));
+    let mut plugins: Vec<_> = own.iter().map(|plugin| plugin.definition.to_document()).collect();
     plugins.extend(suite.map(|suite| built_in::write_e2e(e2e, suite, host)).transpose()?);
     plugins.extend(has_journals.then(|| built_in::journal_definition(journal_image.as_deref())));
     plugins.iter_mut().for_each(drop_empty);

@@ -187,7 +187,7 @@ fn align_spec_names(first: &ProbeOutcome, later: &mut ProbeOutcome) {
     let first_keys = keys(first);
     let later_keys = keys(later);
     let unmatched = first.specs().map(|listed| (&listed.header, listed.header.key()));
-    let mut unmatched = Vec::from_iter(unmatched.filter(|(_, key)| !later_keys.contains(key)));
+    let mut unmatched: Vec<_> = unmatched.filter(|(_, key)| !later_keys.contains(key)).collect();
     for listed in later.parallel.iter_mut().flatten().chain(&mut later.serial) {
         let header = &listed.header;
         let key = listed.header.key();

@@ -122,9 +122,8 @@ impl Driver {
         let Some(running) = self.running_group() else { return };
         let attempt = running.attempt;
         let first_spec = running.spec().map(|first| first.spec);
-        let remaining_specs = Vec::from_iter(
-            (running.reported_count as u32..).zip(running.unreported.iter().cloned()),
-        );
+        let remaining_specs: Vec<_> =
+            (running.reported_count as u32..).zip(running.unreported.iter().cloned()).collect();
         self.parallel.mark_failed(attempt);
         self.serial.mark_failed(attempt);
         let unselected = self.skip_outcome("", later.end_time);

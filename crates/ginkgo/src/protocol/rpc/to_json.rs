@@ -138,8 +138,8 @@ impl<'a> JsonWriter<'a> {
         fields: &[Field],
         reader: &mut GobReader<'_>,
     ) -> Result<(), RpcError> {
-        let mut members =
-            Vec::from_iter(fields.iter().zip(self.types.split_fields(fields, reader)?));
+        let mut members: Vec<_> =
+            fields.iter().zip(self.types.split_fields(fields, reader)?).collect();
         let is_spec = struct_name == "SpecReport" && self.arrange_spec_report(&mut members);
         self.chunk.push(b'{');
         let mut is_first = true;

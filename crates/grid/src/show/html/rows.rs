@@ -20,7 +20,7 @@ pub(super) fn render_test_tables(
     report: &GateReport,
     link: ReportUrlLookup<'_>,
 ) -> Markup {
-    let mut targets = Vec::from_iter(grid.series.iter().zip(&report.digest.targets).enumerate());
+    let mut targets: Vec<_> = grid.series.iter().zip(&report.digest.targets).enumerate().collect();
     targets.sort_by_key(|(_, (series, _))| {
         (report.blockers_for(&series.name).next().is_none(), series.is_stale)
     });
@@ -55,8 +55,8 @@ fn target_table(
     link: ReportUrlLookup<'_>,
 ) -> Markup {
     let blockers = || report.blockers_for(&series.name);
-    let tests_failing_gate =
-        BTreeSet::from_iter(blockers().flat_map(|blocker| &blocker.tests).map(String::as_str));
+    let tests_failing_gate: BTreeSet<_> =
+        blockers().flat_map(|blocker| &blocker.tests).map(String::as_str).collect();
     let is_inconclusive = blockers().any(|blocker| blocker.verdict == Evidence::Gap);
     let kind = |row: &Row<'_>| digests.iter().find(|entry| entry.id() == row.id());
     // Ignore broken runs, in which most tests failed because of the environment. Outcomes greater than `Passed` are

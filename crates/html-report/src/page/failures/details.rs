@@ -102,10 +102,9 @@ impl<'a> Details<'a> {
         let max_bytes = max_bytes.saturating_sub(ending.0.len()).max(MIN_PART_BYTES);
         // Of the attempts of `MustPassRepeatedly`, those that passed say nothing.
         let numbered = attempts.iter().zip(1..);
-        let telling =
-            Vec::from_iter(numbered.filter(|(attempt, number)| {
-                attempt.is_unsuccessful() || *number == attempts.len()
-            }));
+        let telling: Vec<_> = numbered
+            .filter(|(attempt, number)| attempt.is_unsuccessful() || *number == attempts.len())
+            .collect();
         let (omitted, shown) =
             telling.split_at(telling.len().saturating_sub(max_bytes / MIN_PART_BYTES));
 
@@ -290,7 +289,7 @@ fn source_link(location: &str, target: &TargetRun) -> Markup {
 
 fn render_entries(text: &AttemptText, max_bytes: usize, rest: &str) -> Markup {
     let more = (text.more_entries > 0).then(|| format!("… and {} more; {rest}", text.more_entries));
-    let lines = Vec::from_iter(text.entries.iter().map(ToString::to_string).chain(more));
+    let lines: Vec<_> = text.entries.iter().map(ToString::to_string).chain(more).collect();
     html! { @if !lines.is_empty() { (log_block("Report entries", &lines.join("\n"), max_bytes / 6, rest)) } }
 }
 

@@ -152,7 +152,7 @@ fn without_secrets(text: &str, secrets: &[String]) -> String {
             [address] if is_login_url(address) => address.trim_end().to_owned(),
             _ => redact(&part.concat(), secrets.iter().map(String::as_str)),
         });
-    Vec::from_iter(parts.filter(|part| !part.is_empty())).join(" ")
+    parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
 /// Whether a word is a URL that is safe to show: one without parameters, or a public OAuth authorization request.

@@ -142,7 +142,7 @@ impl NodeRequests {
     /// containerized nodes, such as kind's, each report their whole host.
     fn sum_free_capacity(&self, nodes: &[NodeView]) -> Option<Capacity> {
         let is_healthy = |node: &&NodeView| node.is_usable() && node.pressure_conditions.is_empty();
-        let mut usable = Vec::from_iter(nodes.iter().filter(is_healthy));
+        let mut usable: Vec<_> = nodes.iter().filter(is_healthy).collect();
         // Count Windows nodes only if no Linux node is usable, since specs otherwise run on Linux.
         if usable.iter().any(|node| node.os != "windows") {
             usable.retain(|node| node.os != "windows");

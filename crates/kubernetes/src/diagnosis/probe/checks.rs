@@ -123,9 +123,12 @@ impl ProbeRunner<'_> {
                     polls > POD_START_POLLS
                         && self.tracker().outcome(&CheckPath::at(check, name)) != Outcome::Passed
                 };
-                Vec::from_iter(
-                    self.topology.nodes.iter().map(|read_node| &read_node.name).filter(is_late),
-                )
+                self.topology
+                    .nodes
+                    .iter()
+                    .map(|read_node| &read_node.name)
+                    .filter(is_late)
+                    .collect::<Vec<_>>()
             };
             let events = async {
                 if overdue_nodes(Check::Ready).is_empty() {
@@ -150,7 +153,7 @@ impl ProbeRunner<'_> {
                 }
                 Err(ReadError::Unavailable) => continue,
             };
-            let nodes = Vec::from_iter(nodes.into_iter().flatten());
+            let nodes: Vec<_> = nodes.into_iter().flatten().collect();
             let mut tracker = self.tracker();
             tracker.tick(elapsed);
             tracker.update_from_pods(&pods, &events.unwrap_or_default(), &nodes);

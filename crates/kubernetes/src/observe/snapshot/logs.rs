@@ -99,7 +99,8 @@ pub(super) async fn save_pod_logs(
     writer: &SnapshotWriter,
     containers: &[ContainerLog],
 ) -> io::Result<()> {
-    let tasks = Vec::from_iter(containers.iter().map(|container| container.save(cluster, writer)));
+    let tasks: Vec<_> =
+        containers.iter().map(|container| container.save(cluster, writer)).collect();
     stream::iter(tasks).buffer_unordered(MAX_CONCURRENT_READS).try_collect().await
 }
 
@@ -112,9 +113,8 @@ pub(super) async fn save_nodes(
     since: Timestamp,
     journal_pods: Option<&JournalPods<'_>>,
 ) -> io::Result<Vec<String>> {
-    let tasks = Vec::from_iter(
-        nodes.iter().map(|node| save_node(cluster, writer, node, since, journal_pods)),
-    );
+    let tasks: Vec<_> =
+        nodes.iter().map(|node| save_node(cluster, writer, node, since, journal_pods)).collect();
     let without_journal: Vec<Option<String>> =
         stream::iter(tasks).buffered(MAX_CONCURRENT_READS).try_collect().await?;
     Ok(without_journal.into_iter().flatten().collect())

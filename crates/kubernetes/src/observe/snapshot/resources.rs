@@ -95,9 +95,9 @@ async fn discover(cluster: &Cluster) -> Result<(Value, Vec<ServedGroup>), Cluste
 
 fn group_list(groups: &[ServedGroup]) -> Value {
     let groups = groups.iter().map(|ServedGroup { name, versions, .. }| {
-        let versions = Vec::from_iter(versions.iter().map(|version| {
+        let versions: Vec<_> = versions.iter().map(|version| {
             json!({"groupVersion": format!("{name}/{version}").trim_start_matches('/'), "version": version})
-        }));
+        }).collect();
         json!({"name": name, "versions": versions, "preferredVersion": versions.first()})
     });
     json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": Vec::from_iter(groups)})

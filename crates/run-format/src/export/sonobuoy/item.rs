@@ -62,9 +62,11 @@ impl SonobuoyItem {
         let has = |status| counts.contains_key(status);
         self.status = match () {
             () if self.items.is_empty() => "unknown".to_owned(),
-            () if has_custom => {
-                Vec::from_iter(counts.iter().map(|(status, n)| format!("{status}: {n}"))).join(", ")
-            }
+            () if has_custom => counts
+                .iter()
+                .map(|(status, n)| format!("{status}: {n}"))
+                .collect::<Vec<_>>()
+                .join(", "),
             () if has("failed") || has("timeout") => "failed".to_owned(),
             () if has("unknown") => "unknown".to_owned(),
             () => "passed".to_owned(),

@@ -113,9 +113,8 @@ impl PluginRun<'_> {
         };
         [record.passed, record.failed, record.skipped] =
             [Some(false), Some(true), None].map(count_tests);
-        let errors = Vec::from_iter(
-            record.pods.iter().filter_map(|pod| Some((&pod.node, pod.error.as_ref()?))),
-        );
+        let errors: Vec<_> =
+            record.pods.iter().filter_map(|pod| Some((&pod.node, pod.error.as_ref()?))).collect();
         record.cause = match (errors.as_slice(), &results.error, &results.end) {
             _ if record.pods.is_empty() => {
                 Some("no node has its labels and tolerated taints".to_owned())

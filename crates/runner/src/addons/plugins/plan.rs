@@ -120,9 +120,8 @@ impl PluginPlan {
                 definitions.push((new_definition, entry));
             }
         }
-        let names = Vec::from_iter(
-            definitions.iter().map(|(plugin, _)| plugin.config.plugin_name.as_str()),
-        );
+        let names: Vec<_> =
+            definitions.iter().map(|(plugin, _)| plugin.config.plugin_name.as_str()).collect();
         if let Some(unmatched_variable) =
             options.env.iter().find(|var| !names.contains(&var.plugin.as_str()))
         {
@@ -139,8 +138,8 @@ impl PluginPlan {
         for (index, target) in spec.targets.iter().enumerate() {
             let clusters =
                 target.clusters.iter().map(|cluster_index| &spec.clusters[*cluster_index as usize]);
-            let clusters =
-                Vec::from_iter(clusters.filter(|cluster| cluster.kubeconfig.is_some()).cloned());
+            let clusters: Vec<_> =
+                clusters.filter(|cluster| cluster.kubeconfig.is_some()).cloned().collect();
             if clusters.is_empty() {
                 return Err(Error::input(format!(
                     "plugins need a cluster, and target {} has no kubeconfig",

@@ -153,7 +153,7 @@ async fn run_on_cluster(
                 {
                     create_namespace(&run_pods).await.or_fail(ErrorKind::Environment)?;
                 }
-                let mut queue = Vec::from_iter(plugin_runs.iter().zip(plugin_records.iter_mut()));
+                let mut queue: Vec<_> = plugin_runs.iter().zip(plugin_records.iter_mut()).collect();
                 let order = |plugin_run: &PluginRun<'_>| plugin_run.plugin.definition.config.order;
                 for group in queue.chunk_by_mut(|a, b| order(a.0) == order(b.0)) {
                     let runs = group

@@ -61,7 +61,7 @@ impl ChangingSpecNames {
         if self.0.is_empty() {
             return Ok(());
         }
-        let lines = Vec::from_iter(self.0.iter().map(String::as_str));
+        let lines: Vec<_> = self.0.iter().map(String::as_str).collect();
         write_file(&saved_path(directory), lines.join("\n").as_bytes())
     }
 

@@ -28,7 +28,7 @@ pub fn merge_coverage_profiles(paths: &[PathBuf]) -> Result<Option<String>, Erro
             .map_err(|error| read_error(ErrorKind::Environment, path, error))?;
         profiles.push(String::from_utf8_lossy(&bytes).into_owned());
     }
-    let merged = cover::merge(&Vec::from_iter(profiles.iter().map(String::as_str)))
+    let merged = cover::merge(&profiles.iter().map(String::as_str).collect::<Vec<_>>())
         .map_err(|error| Error::input("cannot merge coverage profiles").caused_by(error))?;
     Ok((!profiles.is_empty()).then_some(merged))
 }

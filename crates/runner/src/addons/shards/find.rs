@@ -86,7 +86,7 @@ pub(super) fn find_merge_inputs(
         }
     }
     let Search { runs, commands, profiles, mut problems, .. } = search;
-    let ids = Vec::from_iter(runs.iter().map(|(job, ..)| run_id(job).to_owned()));
+    let ids: Vec<_> = runs.iter().map(|(job, ..)| run_id(job).to_owned()).collect();
     let assessment = assess_commands(commands, &ids);
     problems.extend(assessment.problems);
     problems.sort();

@@ -188,12 +188,12 @@ fn merge_job_files(
         from_shard.or_else(|| record.as_ref().ok()?.as_ref()?.pipeline.clone())
     });
     expected_results.pipeline = drop_earlier_pipelines(&mut targets, &Vec::from_iter(pipelines));
-    let jobs =
-        BTreeSet::from_iter(targets.iter().flat_map(|target| &target.parts).map(|part| part.job));
-    let records = Vec::from_iter(jobs.into_iter().map(|job| &records[job]));
+    let jobs: BTreeSet<_> =
+        targets.iter().flat_map(|target| &target.parts).map(|part| part.job).collect();
+    let records: Vec<_> = jobs.into_iter().map(|job| &records[job]).collect();
     let is_told_targets = merge.targets.is_some() || expected_results.run_file.is_some();
     expected_results
-        .adopt(&Vec::from_iter(records.iter().copied().flatten().flatten()), !is_told_targets);
+        .adopt(&records.iter().copied().flatten().flatten().collect::<Vec<_>>(), !is_told_targets);
     let mut summary = MergedSummary::new(id, &targets).ok_or_else(|| {
         let no_run = if inputs.problems.is_empty() {
             Error::input("found no run to merge")

@@ -48,10 +48,14 @@ pub(super) fn write_merged_target(
     job_dirs: &[PathBuf],
     run_dir: &Path,
 ) -> Result<JoinedReport, Error> {
-    let files = Vec::from_iter(target.parts.iter().map(|part| {
-        let from = &job_dirs[part.job];
-        ReportFile::for_target(from, part.target_summary().ok_or_else(|| Error::input(""))?)
-    }));
+    let files: Vec<_> = target
+        .parts
+        .iter()
+        .map(|part| {
+            let from = &job_dirs[part.job];
+            ReportFile::for_target(from, part.target_summary().ok_or_else(|| Error::input(""))?)
+        })
+        .collect();
     let reports = files.iter().zip(&target.parts).map(|(file, part)| {
         let file = file
             .as_ref()

@@ -194,7 +194,7 @@ pub(crate) fn announce_current_context(
 pub(crate) fn announce_inherited_context(spec: &RunSpec, notices: &Notices) {
     let is_set = std::env::var_os("KUBECONFIG").is_some_and(|value| !value.is_empty());
     let inheriting = spec.clusters.iter().filter(|cluster| is_set && cluster.kubeconfig.is_none());
-    let names = Vec::from_iter(inheriting.map(|cluster| cluster.name.as_str()));
+    let names: Vec<_> = inheriting.map(|cluster| cluster.name.as_str()).collect();
     if !names.is_empty()
         && let Ok(ResolvedContext { context, server, .. }) = look_up_context((None, None))
     {

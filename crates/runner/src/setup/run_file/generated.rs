@@ -307,8 +307,8 @@ impl GeneratedFile {
                 .split_once(": ")
                 .filter(|(key, _)| key.starts_with("suite.") && !key.contains(' '));
             let message = key_and_text.map_or(&*item.message, |(_, text)| text);
-            let marked =
-                String::from_iter(item.source.chars().skip(item.column - 1).take(item.length));
+            let marked: String =
+                item.source.chars().skip(item.column - 1).take(item.length).collect();
             let excerpt = match item.code {
                 Code::BadPattern | Code::BadLabelFilter => format!(", at `{marked}`"),
                 _ => String::new(),

@@ -84,7 +84,7 @@ impl SingleTarget {
 
 /// The error for a name that is not among a run file's `targets`.
 pub fn no_such_target_error<'a>(name: &str, targets: impl Iterator<Item = &'a String>) -> Error {
-    let targets = Vec::from_iter(targets.map(|target| format!("{target:?}")));
+    let targets: Vec<_> = targets.map(|target| format!("{target:?}")).collect();
     Error::input(format!("expected one of the run file's targets, got {name:?}"))
         .hint(format!("the targets are {}", targets.join(", ")))
 }

@@ -72,7 +72,7 @@ pub async fn discover_all(
     };
     // A suite keeps one core busy while it lists its specs.
     let concurrency = std::thread::available_parallelism().map_or(1, usize::from);
-    let tasks = Vec::from_iter(suites.iter().map(|(suite, _)| discover(suite)));
+    let tasks: Vec<_> = suites.iter().map(|(suite, _)| discover(suite)).collect();
     let work = stream::iter(tasks).buffered(concurrency).collect();
     let activity = match suites {
         [(suite, _)] => format!("reading the specs of {}", display_name(suite)),
@@ -137,7 +137,7 @@ pub(super) fn finding_about<'a>(
     origin: RunOrigin<'a>,
     message: HintedText,
 ) -> (Option<&'a SourcePosition>, HintedText) {
-    let names = Vec::from_iter(targets.iter().map(|index| run.targets[*index].name.as_str()));
+    let names: Vec<_> = targets.iter().map(|index| run.targets[*index].name.as_str()).collect();
     let position = names.first().and_then(|first| origin.suite_position(first));
     (position, message.after(format!("{}: ", describe_targets(&names))))
 }

@@ -168,7 +168,7 @@ fn check_repository(repository: &str) -> Result<(), Error> {
 /// `e2e-NUMBER-NAME-HASH`.
 fn name_in_repository<'a>(image: &'a str, listed: &'a str) -> &'a str {
     let words = image.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-    let name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
+    let name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
     let name = &name[name.len().saturating_sub(TAG_NAME_LENGTH)..];
     let name_in = |line: &'a str| {
         let (_, name_and_hash) = line.rsplit_once(":e2e-")?.1.split_once('-')?;

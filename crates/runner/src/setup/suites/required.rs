@@ -41,7 +41,7 @@ pub(super) async fn cache_required_tests(
             .ok()?;
     let (path, cached) =
         KnownCatalogs::in_cache(&cache::directory(notices)).cache_entry(release, is_official)?;
-    let texts = BTreeSet::from_iter(list.tests().map(|test| &test.text));
+    let texts: BTreeSet<_> = list.tests().map(|test| &test.text).collect();
     let missing = cached.iter().flat_map(Catalog::tests).filter(|test| !texts.contains(&test.text));
     match missing.count() {
         _ if cached.as_ref() == Some(&list) => None,

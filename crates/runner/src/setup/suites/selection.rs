@@ -311,8 +311,8 @@ async fn choose_releases(
 ) {
     // An invalid source is reported when a suite is needed.
     let Ok(source) = suite_source(registry) else { return };
-    let versions =
-        BTreeSet::from_iter(clusters.iter().filter_map(|cluster| cluster.version.clone()));
+    let versions: BTreeSet<_> =
+        clusters.iter().filter_map(|cluster| cluster.version.clone()).collect();
     for version in
         versions.into_iter().filter(|version| downloads_suites || !may_have_exact_suite(version))
     {

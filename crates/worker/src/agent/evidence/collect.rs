@@ -192,13 +192,15 @@ async fn collect_objects(
     unmet: &mut Vec<UnmetNeed>,
 ) -> (Value, BTreeSet<&'static str>) {
     let cluster = &context.watcher.cluster;
-    let reads = Vec::from_iter(
-        namespaces.iter().take(MAX_NAMESPACES).map(|name| read_namespace_objects(cluster, name)),
-    );
+    let reads: Vec<_> = namespaces
+        .iter()
+        .take(MAX_NAMESPACES)
+        .map(|name| read_namespace_objects(cluster, name))
+        .collect();
     let (objects, reconcile_cutoff) =
         tokio::join!(join_all(reads), timestamp_seconds_ago(cluster, MAX_RECONCILE_SECONDS));
     let unread = objects.iter().flat_map(|(_, unread)| unread).copied().collect();
-    let mut objects = Vec::from_iter(objects.into_iter().flat_map(|(objects, _)| objects));
+    let mut objects: Vec<_> = objects.into_iter().flat_map(|(objects, _)| objects).collect();
     unmet.extend(objects.iter().filter_map(|object| {
         unmet_requirement_in_object(object, &reconcile_cutoff, &context.process_mark)
     }));

@@ -293,7 +293,7 @@ impl ProbeJob {
         self.target.probe_results.send_modify(|results| results.push(result.clone()));
         let cluster = self.cluster.name();
         tracing::info!(cluster, faults = result.faults.len(), doubts = ?result.doubts, "probe finished");
-        let faults = Vec::from_iter(result.faults.iter().filter(|fault| !fault.is_minor));
+        let faults: Vec<_> = result.faults.iter().filter(|fault| !fault.is_minor).collect();
         for fault in &faults {
             // Omit the fault's evidence, which varies between probes, so that the coordinator can deduplicate the
             // warning.

@@ -115,7 +115,9 @@ impl ClusterChecker<'_> {
             .iter()
             .partition(|hook| hook.backend.as_ref().is_some_and(is_dead));
         let names = |hooks: Vec<&super::super::webhook::BlockingWebhook>| {
-            Vec::from_iter(BTreeSet::from_iter(hooks.iter().map(|hook| hook.configuration.clone())))
+            Vec::from_iter(
+                hooks.iter().map(|hook| hook.configuration.clone()).collect::<BTreeSet<_>>(),
+            )
         };
         let dead = names(dead);
         let alive = names(alive);

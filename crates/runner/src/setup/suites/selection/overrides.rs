@@ -133,7 +133,7 @@ impl Selection {
                     ..first
                 });
             }
-            let all_clusters = Vec::from_iter((0..).take(spec.clusters.len()));
+            let all_clusters: Vec<_> = (0..).take(spec.clusters.len()).collect();
             spec.targets.iter_mut().for_each(|target| target.clusters.clone_from(&all_clusters));
         }
         if let Some(processes) = flags.processes {
