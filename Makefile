@@ -43,7 +43,8 @@ lint: ## formatting, lints, and the notices of dependencies
 	@# Tests enable features, such as the fixtures, that the installed binary must compile without.
 	cargo check --locked -p multibeam
 
-check: lint ## the same, and licenses and rules of dependencies; needs micromamba or cargo-deny
+check: lint ## the same, and shell scripts, licenses, and rules of dependencies; needs micromamba, or cargo-deny and ShellCheck
+	tools/shellcheck
 	tools/deny
 	cargo test --locked -p multibeam-repository
 

@@ -52,7 +52,7 @@ jobs:
             ~/.cache/go-build
             ~/go/pkg/mod
           key: go-${{ matrix.job }}-${{ hashFiles('tests/suites/**/*.sum', 'deploy/check') }}
-      # It installs cargo-deny, and the programs of Kubernetes for tests/real-cluster.
+      # It installs cargo-deny, ShellCheck, and the programs of Kubernetes for tests/real-cluster.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
