@@ -110,10 +110,10 @@ fn values_are_validated_against_the_rules_of_a_submission() {
 #[test]
 fn the_checked_in_schema_is_the_generated_one() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/schema/product.schema.json");
-    if std::env::var_os("MULTIBEAM_BLESS").is_some() {
+    if std::env::var_os("UPDATE").is_some() {
         std::fs::write(path, schema_text()).unwrap();
     }
     let checked_in = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(checked_in == schema_text(), "{path} is old (MULTIBEAM_BLESS=1 rewrites it)");
+    assert!(checked_in == schema_text(), "{path} is old (UPDATE=1 rewrites it)");
     assert!(jsonschema::meta::is_valid(&schema()));
 }
