@@ -121,14 +121,16 @@ pub fn relative_duration_spreads(
 /// Scheduling hints for a target: each group's weight (its load on the cluster), the parallel groups whose
 /// durations are guesses, and the serial group that may run beside them.
 pub fn target_hints(catalog: &Catalog, durations: &DurationEstimator) -> Hints {
-    let overlapping = catalog.overlapping_group().filter(|_| durations.skips_idle_waits());
+    let overlapping = if durations.skips_idle_waits() { catalog.overlapping_group() } else { None };
     let mut hints = Hints { overlapping, ..Hints::default() };
     for (id, specs) in catalog.groups.iter().chain(&catalog.serial_groups).enumerate() {
         for text in selected_specs(catalog, specs).map(|spec| catalog.full_text(spec)) {
             let weight = hints.weights.entry(group_id(id)).or_default();
             *weight = weight.max(durations.weight(&text));
             let is_guess = id < catalog.groups.len() && durations.estimate(&text).basis.is_guess();
-            hints.guessed.extend(is_guess.then(|| group_id(id)));
+            if is_guess {
+                hints.guessed.insert(group_id(id));
+            }
         }
     }
     hints

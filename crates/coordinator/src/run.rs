@@ -331,8 +331,10 @@ impl ActiveRun {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Moment> {
-        let deadlines = self.scheduler.next_deadline().into_iter().chain(self.connect_deadline);
-        deadlines.min().filter(|_| !self.queued && !self.is_scheduling_finished())
+        if self.queued || self.is_scheduling_finished() {
+            return None;
+        }
+        self.scheduler.next_deadline().into_iter().chain(self.connect_deadline).min()
     }
 
     /// Whether the scheduler has nothing more to do.

@@ -74,16 +74,15 @@ type BoxStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 impl CoordinatorService {
     /// The service for a hub.
     pub fn new(hub: Hub, host: String) -> Self {
-        let (next_stream_id, extra_history, suites) = Default::default();
         Self {
             hub,
-            next_stream_id,
+            next_stream_id: Arc::default(),
             host,
             has_predecessors: true,
             resumes_complete_runs: false,
             run_created_at: None,
-            extra_history,
-            suites_with_secrets: suites,
+            extra_history: Arc::default(),
+            suites_with_secrets: Arc::default(),
             spec_filter: None,
         }
     }

@@ -310,13 +310,13 @@ impl Driver {
             {
                 Answer::TooEarly
             }
+            Request::ReportBeforeSuiteState if self.stop_mode.is_some() => Answer::Gone,
             Request::ReportBeforeSuiteState => match self.report_before_suite {
-                _ if self.stop_mode.is_some() => Answer::Gone,
                 Some(state) => Answer::state(to_ginkgo_state(state)),
                 None => Answer::TooEarly,
             },
+            Request::BeforeSuiteState if self.is_shutting_down => Answer::Gone,
             Request::BeforeSuiteState => match &self.before_suite {
-                _ if self.is_shutting_down => Answer::Gone,
                 Some(raw) => Answer::Json(raw.clone()),
                 // This is what process 1 announces if the same interrupt hits its before-suite.
                 None if self.stop_mode.is_some() => BeforeSuite::interrupted().answer(),

@@ -86,11 +86,12 @@ fn select_for_removal(mut runs: Vec<RunOutput>, retention: OutputRetention) -> V
 /// The size of all files under a path, and when the newest one was written.
 fn size_and_modified_time(path: &Path) -> (u64, SystemTime) {
     let Ok(metadata) = fs::symlink_metadata(path) else { return (0, SystemTime::UNIX_EPOCH) };
-    let size = if metadata.is_dir() { 0 } else { metadata.len() };
     let modified_at = metadata.modified().unwrap_or(SystemTime::UNIX_EPOCH);
-    let children =
-        entries(path).filter(|_| metadata.is_dir()).map(|path| size_and_modified_time(&path));
-    children.fold((size, modified_at), merge_measurements)
+    if !metadata.is_dir() {
+        return (metadata.len(), modified_at);
+    }
+    let children = entries(path).map(|path| size_and_modified_time(&path));
+    children.fold((0, modified_at), merge_measurements)
 }
 
 fn merge_measurements(first: (u64, SystemTime), second: (u64, SystemTime)) -> (u64, SystemTime) {

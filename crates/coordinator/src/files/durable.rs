@@ -65,11 +65,14 @@ pub(super) async fn store_in_ledger(
     target: TargetId,
     file: &TargetFile,
 ) -> bool {
-    let (quota, description) = match file.path.split_once('/') {
-        Some((SUITE_FILES_DIRECTORY, _)) => (QuotaCategory::SuiteFiles, "files of suites"),
-        _ if file.path == CLUSTER_JSON => (QuotaCategory::Evidence, "descriptions of clusters"),
-        _ if file.path.ends_with("/evidence.json") => (QuotaCategory::Causes, "causes of failures"),
-        _ => (QuotaCategory::Evidence, "objects and logs of failures"),
+    let (quota, description) = if let Some((SUITE_FILES_DIRECTORY, _)) = file.path.split_once('/') {
+        (QuotaCategory::SuiteFiles, "files of suites")
+    } else if file.path == CLUSTER_JSON {
+        (QuotaCategory::Evidence, "descriptions of clusters")
+    } else if file.path.ends_with("/evidence.json") {
+        (QuotaCategory::Causes, "causes of failures")
+    } else {
+        (QuotaCategory::Evidence, "objects and logs of failures")
     };
     let bytes = [file.path.as_bytes(), b"\n", &file.data].concat();
     let mut hasher = DefaultHasher::new();

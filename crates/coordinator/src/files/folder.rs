@@ -128,7 +128,10 @@ fn subdirectory_index(path: &str) -> Option<usize> {
         && path.split('/').count() <= MAX_PATH_DEPTH
         && path.split('/').all(is_plain)
         && !path.contains(|c: char| c.is_control() || c == '\\');
-    let (subdirectory, _) = path.split_once('/').filter(|_| is_allowed)?;
+    if !is_allowed {
+        return None;
+    }
+    let (subdirectory, _) = path.split_once('/')?;
     SUBDIRECTORIES.iter().position(|candidate| *candidate == subdirectory)
 }
 

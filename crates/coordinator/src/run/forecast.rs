@@ -261,9 +261,9 @@ impl ActiveRun {
     pub(super) fn register_target_plan(&mut self, catalog: &Catalog, plan: &TargetPlan) {
         let durations = self.expected_durations.for_target(plan.target);
         self.forecasts.set_target_plan(plan, relative_duration_spreads(catalog, durations));
-        self.forecasts
-            .guessed_targets
-            .extend(has_mostly_guessed_durations(catalog, durations).then_some(plan.target));
+        if has_mostly_guessed_durations(catalog, durations) {
+            self.forecasts.guessed_targets.insert(plan.target);
+        }
         let could_skip_waits =
             |target: &TargetSpec| !are_skipped(&target.suite) && !runs_as_ginkgo(&target.suite);
         if !self.spec.certified
@@ -272,9 +272,9 @@ impl ActiveRun {
         {
             let quicker = with_skipped_waits(plan, catalog);
             let overlapping = catalog.overlapping_group();
-            self.forecasts.skipped_waits.extend(
-                (quicker != *plan || overlapping.is_some()).then_some((quicker, overlapping)),
-            );
+            if quicker != *plan || overlapping.is_some() {
+                self.forecasts.skipped_waits.push((quicker, overlapping));
+            }
         }
         let hints = target_hints(catalog, durations);
         self.scheduler.set_hints(plan.target, hints.clone());
@@ -347,12 +347,12 @@ impl ActiveRun {
         self.forecasts.in_progress = false;
         let (forecast, cpu_time) =
             forecast.unwrap_or((Forecast::Remaining(BTreeMap::new()), Duration::ZERO));
+        let forecast = self.forecasts.on_finished(forecast, cpu_time, now);
         // No event may follow the end of the run.
-        match self
-            .forecasts
-            .on_finished(forecast, cpu_time, now)
-            .filter(|_| !self.has_published_end())
-        {
+        if self.has_published_end() {
+            return;
+        }
+        match forecast {
             Some(Forecast::TotalDuration(targets, quicker)) => {
                 self.show_initial_forecasts(targets, &quicker)
             }

@@ -55,28 +55,31 @@ impl ActiveRun {
         let deferred = self.take_deferred_results(attempt);
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
         let durations = self.expected_durations.for_target(attempt.target);
-        let unannounced = Vec::from_iter(missed.iter().filter_map(|spec| {
-            let report = record.received.values().find(|report| report.spec.0 == spec.0)?;
-            let text = catalog.full_text(*spec);
-            let event = EventKind::SpecDone {
-                attempt,
-                process,
-                cluster,
-                expected: durations.expected_duration(&text),
-                spec: text,
-                state: report.state,
-                // The run time and message are only in the full report, not in the record.
-                run_time: Duration::ZERO,
-                message: String::new(),
-                selected: true,
-            };
-            Some(FinishedSpec {
-                attempt,
-                spec: report.spec,
-                skipped_itself: report.is_self_skip(),
-                event,
+        let unannounced: Vec<_> = missed
+            .iter()
+            .filter_map(|spec| {
+                let report = record.received.values().find(|report| report.spec.0 == spec.0)?;
+                let text = catalog.full_text(*spec);
+                let event = EventKind::SpecDone {
+                    attempt,
+                    process,
+                    cluster,
+                    expected: durations.expected_duration(&text),
+                    spec: text,
+                    state: report.state,
+                    // The run time and message are only in the full report, not in the record.
+                    run_time: Duration::ZERO,
+                    message: String::new(),
+                    selected: true,
+                };
+                Some(FinishedSpec {
+                    attempt,
+                    spec: report.spec,
+                    skipped_itself: report.is_self_skip(),
+                    event,
+                })
             })
-        }));
+            .collect();
         deferred
             .into_iter()
             .chain(unannounced)

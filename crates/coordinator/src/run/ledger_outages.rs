@@ -10,15 +10,22 @@ impl ActiveRun {
     /// Warns of each outage that has started, and takes those that have ended out of the run's status. `outage` is the
     /// coordinator's own, which explains those of the workers.
     pub(crate) fn report_ledger_outages(&mut self, outage: Option<&str>, workers: &Workers) {
-        let of_workers = workers.ledger_outages().filter(|_| !workers.is_ledger_down);
-        let of_workers = of_workers.filter_map(|(hello, reason)| {
-            self.cluster_named(&hello.cluster).filter(|cluster| self.needs_cluster(*cluster))?;
-            let worker = &hello.worker;
-            let cluster = &hello.cluster;
-            Some(format!("worker {worker} of cluster {cluster} cannot store results: {reason}"))
-        });
-        let current = outage.map(str::to_owned).into_iter().chain(of_workers);
-        let current: Vec<_> = current.filter(|_| !self.has_published_end()).collect();
+        let mut current: Vec<String> = Vec::new();
+        if !self.has_published_end() {
+            current.extend(outage.map(str::to_owned));
+            if !workers.is_ledger_down {
+                let of_workers = workers.ledger_outages().filter_map(|(hello, reason)| {
+                    self.cluster_named(&hello.cluster)
+                        .filter(|cluster| self.needs_cluster(*cluster))?;
+                    let worker = &hello.worker;
+                    let cluster = &hello.cluster;
+                    Some(format!(
+                        "worker {worker} of cluster {cluster} cannot store results: {reason}"
+                    ))
+                });
+                current.extend(of_workers);
+            }
+        }
         let previous = std::mem::replace(&mut self.outage_warnings, current.clone());
         self.status
             .warnings

@@ -289,10 +289,10 @@ impl ActiveRun {
         target.pending_suites.remove(failed_worker);
         target.mismatched_workers.remove(failed_worker);
         target.prepare_errors.remove(failed_worker);
-        let Some((source, ..)) = target.chosen_suite.as_mut().filter(|_| target.catalog.is_none())
-        else {
+        if target.catalog.is_some() {
             return;
-        };
+        }
+        let Some((source, ..)) = &mut target.chosen_suite else { return };
         if source != failed_worker {
             return;
         }
@@ -382,7 +382,7 @@ impl ActiveRun {
     /// unfinished target was last resumed.
     pub(crate) fn target_start_time(&self, target: TargetId) -> Timestamp {
         let Some(state) = self.targets.get(target.0 as usize) else { return wall_time() };
-        let resumed = self.resumed_at.filter(|_| !state.already_ended);
+        let resumed = if state.already_ended { None } else { self.resumed_at };
         let stored = state.stored_catalog.as_ref().map(|stored| stored.at);
         stored.map_or_else(wall_time, |at| resumed.map_or(at, |resumed| resumed.max(at)))
     }

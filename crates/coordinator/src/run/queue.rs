@@ -30,7 +30,10 @@ impl ActiveRun {
 
     /// The run that this one waits for, if any.
     pub(crate) fn blocking_run(&self) -> Option<RunId> {
-        let queue = self.status.queued.as_ref().filter(|_| self.queued)?;
+        if !self.queued {
+            return None;
+        }
+        let queue = self.status.queued.as_ref()?;
         Some(RunId(queue.behind.clone()))
     }
 

@@ -59,7 +59,10 @@ impl ActiveRun {
         let reasons = reasons?;
         let expected = self.spec.clusters.get(cluster.0 as usize)?.workers as usize;
         let all_connected = self.connect_deadline.is_none() || reasons.len() >= expected;
-        reasons.last().filter(|_| all_connected).map(|reason| (*reason).clone())
+        if !all_connected {
+            return None;
+        }
+        reasons.last().map(|reason| (*reason).clone())
     }
 
     fn refuse_cluster(
@@ -172,14 +175,10 @@ impl ActiveRun {
         // The status lacks refusals made by an earlier coordinator. So after a resume or takeover, always record the
         // withdrawal, as a refusal without a reason.
         let was_refused = refused.any(|refusal| refusal.worker == worker.0);
-        let Some(cluster) = self
-            .workers
-            .get(worker)
-            .copied()
-            .filter(|_| was_refused || self.prior_record.is_some())
-        else {
+        if !was_refused && self.prior_record.is_none() {
             return;
-        };
+        }
+        let Some(cluster) = self.workers.get(worker).copied() else { return };
         if let Some(state) = self.target_mut(target) {
             state.mismatched_workers.remove(worker);
             if state.unhealthy_clusters.contains(&cluster) {

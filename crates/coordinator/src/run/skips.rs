@@ -72,7 +72,9 @@ impl ActiveRun {
         for finished in self.take_deferred_results(attempt) {
             let pending_skips = self.deferred_results.skips_being_retried.entry(group).or_default();
             if finished.is_skip() {
-                pending_skips.extend((!is_retry).then_some((finished.spec, finished)));
+                if !is_retry {
+                    pending_skips.insert(finished.spec, finished);
+                }
             } else if let Some(skip) = pending_skips.remove(&finished.spec) {
                 self.warn_of_skip(&skip);
                 self.publish(finished.event);

@@ -23,9 +23,11 @@ impl ActiveRun {
         remark: Remark,
         names_cause: bool,
     ) {
+        if self.has_published_end() {
+            return;
+        }
         let status = &self.status;
         match remark {
-            _ if self.has_published_end() => {}
             Remark::Warning { message } if status.warnings.len() < MAX_WARNINGS => {
                 self.warn_once(message);
             }

@@ -23,11 +23,10 @@ impl ActiveRun {
         unready_reason: Option<&str>,
         now: Moment,
     ) {
-        let cluster = self.cluster_named(&hello.cluster);
-        let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_scheduling_finished())
-        else {
+        if self.queued || self.is_scheduling_finished() {
             return;
-        };
+        }
+        let Some(cluster) = self.cluster_named(&hello.cluster) else { return };
         if !self.needs_cluster(cluster) {
             // An earlier coordinator may have exited before it released this worker.
             let forget = CoordinatorMessage::Forget { run: self.id.clone() };
@@ -65,11 +64,10 @@ impl ActiveRun {
         finding: ClusterFinding,
         now: Moment,
     ) {
-        let cluster = self.cluster_named(cluster_name);
-        let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_scheduling_finished())
-        else {
+        if self.queued || self.is_scheduling_finished() {
             return;
-        };
+        }
+        let Some(cluster) = self.cluster_named(cluster_name) else { return };
         match &finding {
             ClusterFinding::Host(host) => self.forecasts.set_host(cluster, host.clone()),
             ClusterFinding::Identity(found) => self.record_cluster_identity(cluster, found.clone()),

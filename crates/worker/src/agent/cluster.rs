@@ -176,16 +176,15 @@ impl ClusterConnection {
         })?;
         let kubeconfig = cluster.write_suite_kubeconfig(credentials.path()).await;
         let kubeconfig = kubeconfig.map_err(|error| environment_error(error.to_string()))?;
-        let (login, uid, readiness_checks, credential_changes) = Default::default();
         Ok(Self {
             cluster,
             kubeconfig,
             readiness_config,
-            login,
-            uid,
+            login: Mutex::default(),
+            uid: Mutex::default(),
             source: access.kubeconfig.clone(),
-            readiness_checks,
-            credential_changes,
+            readiness_checks: Mutex::default(),
+            credential_changes: watch::Sender::default(),
             _credentials: credentials,
         })
     }
@@ -215,14 +214,14 @@ impl ClusterConnection {
             let is_refusal =
                 matches!(error, ClusterError::Unauthorized { .. } | ClusterError::Forbidden { .. });
             let mut error = ClusterOperationError::from(error);
-            if let Some(source) = self.source.as_ref().filter(|_| is_refusal) {
+            if is_refusal && let Some(source) = &self.source {
                 error.message += &format!("; the kubeconfig is {}", source.display());
             }
             error
         })?;
         let mut last = self.uid.lock().unwrap_or_else(PoisonError::into_inner);
         // The server's URL stands in for a UID that cannot be read. That says nothing against the one that is known.
-        let known = last.take().filter(|_| identity.uid == self.cluster.server());
+        let known = if identity.uid == self.cluster.server() { last.take() } else { None };
         let uid = last.insert(known.unwrap_or(identity.uid)).clone();
         Ok(ClusterIdentity { uid, git_version: version.to_string() })
     }

@@ -82,7 +82,7 @@ impl FileUploader {
         source: &Path,
         subdirectory: &str,
     ) -> Result<(), OmittedFiles> {
-        let mut omitted = None::<OmittedFiles>;
+        let mut omitted: Option<OmittedFiles> = None;
         let mut has_given_up = false;
         for name in files_below(source) {
             let file = source.join(&name);

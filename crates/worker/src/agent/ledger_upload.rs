@@ -145,6 +145,8 @@ fn compress(payload: Vec<u8>) -> std::io::Result<Vec<u8>> {
     blocking::compute(payload.len(), || {
         let mut compressor =
             COMPRESSOR.take().map_or_else(|| Compressor::new(COMPRESSION_LEVEL), Ok)?;
-        compressor.compress(&payload).inspect(|_| COMPRESSOR.set(Some(compressor)))
+        let compressed = compressor.compress(&payload)?;
+        COMPRESSOR.set(Some(compressor));
+        Ok(compressed)
     })
 }

@@ -331,7 +331,7 @@ impl CoordinatorLink {
         };
         let has_reading =
             matches!(message, WorkerMessage::Heartbeat { .. } | WorkerMessage::Prepared { .. });
-        let load = self.latest_load().filter(|_| has_reading);
+        let load = if has_reading { self.latest_load() } else { None };
         wire::WorkerMessage { load, ..numbered_frame(message, number, self.inbox.last()) }
     }
 

@@ -124,7 +124,9 @@ impl LoginHistory {
         let checks = &mut self.plugin_checks[usize::from(is_suspected)];
         checks.retain(|earlier| now - *earlier < window);
         let is_allowed = checks.len() < MAX_PLUGIN_CHECKS;
-        checks.extend(is_allowed.then_some(now));
+        if is_allowed {
+            checks.push_back(now);
+        }
         is_allowed
     }
 }

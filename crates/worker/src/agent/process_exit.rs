@@ -112,10 +112,12 @@ impl ProcessSupervisor {
         // reports for the whole run are generated from the ledger.
         let junit =
             given::junit_name(&given::last_flag_value(args, "report-prefix").unwrap_or_default());
-        let suite_reports = [given::COMPLETE_JSON, given::COMPLETE_JUNIT].into_iter();
-        for name in suite_reports.filter(|_| given::wants_complete_reports(args)).chain([&*junit]) {
-            let _ = std::fs::remove_file(raw_output.reports.join(name));
+        if given::wants_complete_reports(args) {
+            for name in [given::COMPLETE_JSON, given::COMPLETE_JUNIT] {
+                let _ = std::fs::remove_file(raw_output.reports.join(name));
+            }
         }
+        let _ = std::fs::remove_file(raw_output.reports.join(&*junit));
         let redaction = raw_output
             .redact(target.redactor.scanning_output_file(&raw_output.output).current_redactor())
             .await;
@@ -146,8 +148,9 @@ impl ProcessSupervisor {
         let mut output =
             crash_output::shorten_crash_output(&self.context.target.redactor.redact(&output));
         // The coordinator did not order this kill, so record the reason in the final output of the process.
-        if let Some(reason) =
-            self.kill_reason.take().filter(|_| exit == Exit::Killed && !self.killed)
+        if let Some(reason) = self.kill_reason.take()
+            && exit == Exit::Killed
+            && !self.killed
         {
             output.push_str(&format!("\n[multibeam: {reason}]"));
         }

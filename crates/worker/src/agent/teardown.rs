@@ -53,8 +53,10 @@ impl TeardownTracker {
                 .0
                 .keys()
                 .filter(|(peer_run, peer)| peer_run == run && peer.session == id.session);
+            if !id.number.is_first() || peers.count() > 1 {
+                return None;
+            }
             match others {
-                _ if !id.number.is_first() || peers.count() > 1 => None,
                 OtherWorkers::HaveLeft => Some((key.clone(), TeardownPermission::Allowed)),
                 OtherWorkers::MayContinue if timed_out => {
                     Some((key.clone(), TeardownPermission::Denied))

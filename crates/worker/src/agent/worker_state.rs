@@ -112,7 +112,8 @@ impl WorkerState {
             self.upload_cluster_info(cluster, order).await;
         }
         // Only for the first target: later, the run's own pods would be counted as pre-existing load.
-        if let Some(gauge) = self.load_gauge.as_ref().filter(|_| self.targets().is_empty()) {
+        let is_first_target = self.targets().is_empty();
+        if is_first_target && let Some(gauge) = &self.load_gauge {
             gauge.start_run(cluster.as_deref().map(ClusterConnection::api_client)).await;
         }
         Ok(prepared)
@@ -399,8 +400,10 @@ impl WorkerState {
 
     /// A sender of notices for each run.
     fn notice_senders(&self) -> Vec<NoticeSender> {
-        let runs = BTreeMap::from_iter(self.targets().keys().cloned()).into_iter();
-        runs.map(|(run, target)| NoticeSender::new(self.coordinator.clone(), run, target)).collect()
+        let runs: BTreeMap<_, _> = self.targets().keys().cloned().collect();
+        runs.into_iter()
+            .map(|(run, target)| NoticeSender::new(self.coordinator.clone(), run, target))
+            .collect()
     }
 
     /// Deletes the resources left behind by dead processes, and retries after an API server outage. `is_idle` says that

@@ -159,7 +159,10 @@ impl DiscoveryCache {
             let dry_run = fs::read(&dry_run_path).ok()?;
             let intact = entry.format == FORMAT
                 && entry.dry_run_digest == hex::encode(Sha256::digest(dry_run));
-            Catalog::from_json(entry.catalog.as_bytes()).ok().filter(|_| intact)
+            if !intact {
+                return None;
+            }
+            Catalog::from_json(entry.catalog.as_bytes()).ok()
         };
         let catalog = read();
         if catalog.is_none() {

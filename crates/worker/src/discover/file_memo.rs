@@ -34,7 +34,11 @@ impl<T: Clone> FileMemo<T> {
         let cached = last().clone().filter(|(cached, _)| *cached == stamp);
         match cached {
             Some((_, value)) => Ok(value),
-            None => read(file).inspect(|value| *last() = Some((stamp, value.clone()))),
+            None => {
+                let value = read(file)?;
+                *last() = Some((stamp, value.clone()));
+                Ok(value)
+            }
         }
     }
 }

@@ -198,7 +198,9 @@ fn align_spec_names(first: &ProbeOutcome, later: &mut ProbeOutcome) {
         });
         let closest = same_location
             .min_by_key(|&index| Reverse(name_similarity(&unmatched[index].1.text, &key.text)));
-        if let Some(index) = closest.filter(|_| !first_keys.contains(&key)) {
+        if let Some(index) = closest
+            && !first_keys.contains(&key)
+        {
             listed.header = unmatched.remove(index).0.clone();
         }
     }

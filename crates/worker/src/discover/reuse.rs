@@ -125,15 +125,8 @@ pub(super) async fn reuse_or_list_specs(
         Some((catalog, dry_run)) => Ok((catalog, dry_run, true)),
         // A mismatch with unchanged filters means that the suite has changed, so its seed metadata may be stale too.
         None => {
-            list_and_compare(
-                guard,
-                options,
-                binary,
-                cache,
-                is_order_computable.filter(|_| !has_same_filters),
-                ready(None),
-            )
-            .await
+            let is_order_computable = if has_same_filters { None } else { is_order_computable };
+            list_and_compare(guard, options, binary, cache, is_order_computable, ready(None)).await
         }
     }
 }
@@ -246,7 +239,8 @@ async fn predict(
     options: &DiscoverOptions,
 ) -> Option<(Catalog, Bytes)> {
     let (catalog, report) = cached.filter(|(catalog, _)| is_catalog_reusable(catalog))?;
-    let (options, seed) = (options.options.clone(), options.seed);
+    let seed = options.seed;
+    let options = options.options.clone();
     let work = move || {
         let report = std::fs::read(report).ok()?.into();
         predict_discovery(&catalog, &report, &options, seed)

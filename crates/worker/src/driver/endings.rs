@@ -31,7 +31,7 @@ pub(super) struct InterruptState {
 impl Driver {
     /// Records that the running spec is about to be interrupted, because it has reached `limit`.
     pub(crate) fn on_spec_timeout(&mut self, limit: Duration) {
-        let running = self.running_spec().filter(|_| self.stop_mode.is_none());
+        let running = if self.stop_mode.is_none() { self.running_spec() } else { None };
         self.interruption.timed_out = running.map(|running| (running.spec, limit));
     }
 
@@ -80,9 +80,10 @@ impl Driver {
             self.interruption.held_back = is_own_failure.then_some(attempt);
         }
         self.interruption.has_ended_spec |= self.stop_mode.is_some();
-        let Some((_, limit)) = self.interruption.timed_out.filter(|_| has_timed_out) else {
+        if !has_timed_out {
             return report;
-        };
+        }
+        let Some((_, limit)) = self.interruption.timed_out else { return report };
         let amended = with_interrupt_cause(&report.raw, &spec_timeout_message(Some(limit)));
         amended.ok().and_then(|raw| SpecReport::parse(raw.into()).ok()).unwrap_or(report)
     }

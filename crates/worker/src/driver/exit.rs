@@ -65,8 +65,10 @@ impl Driver {
             }
             // Report the remaining serial groups as not run. Without these events, the coordinator would assume that
             // the next serial group had started when the previous one ended.
-            for attempt in not_started.into_iter().filter(|_| has_crashed) {
-                self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
+            if has_crashed {
+                for attempt in not_started {
+                    self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
+                }
             }
         } else if let Some(running) = self.running_group()
             && self.interruption.has_ended_spec

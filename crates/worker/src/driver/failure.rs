@@ -113,11 +113,13 @@ impl ExitContext<'_> {
             return has_failed.then(|| format!("ended before its suite was over ({end})"));
         };
         let is_unexplained = !suite.succeeded && !self.has_known_cause && !self.stopped;
+        if is_unexplained && suite.reasons.is_empty() {
+            return Some("says that its suite failed, and not why".to_owned());
+        }
+        if is_unexplained {
+            return Some(format!("failed: {}", suite.reasons.join(", ")));
+        }
         match end {
-            _ if is_unexplained && suite.reasons.is_empty() => {
-                Some("says that its suite failed, and not why".to_owned())
-            }
-            _ if is_unexplained => Some(format!("failed: {}", suite.reasons.join(", "))),
             ProcessEnd::Exit(0) => None,
             ProcessEnd::Exit(FOCUS_EXIT_CODE) if suite.succeeded && suite.focused => None,
             ProcessEnd::Exit(1) if !suite.succeeded => self.describe_go_test_failure(),

@@ -23,10 +23,10 @@ impl Driver {
         request: Request,
         out: &mut Vec<Output>,
     ) {
+        if self.has_mismatch || self.is_shutting_down || self.postponed_request.is_some() {
+            return self.handle_request(ticket, request, out);
+        }
         let missing = match &request {
-            _ if self.has_mismatch || self.is_shutting_down || self.postponed_request.is_some() => {
-                None
-            }
             Request::Counter => self.parallel.unreported_specs().first(),
             Request::DidRun(report) if report.header.is_spec() => {
                 let key = report.header.key();

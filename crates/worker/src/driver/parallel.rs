@@ -184,9 +184,10 @@ impl ParallelGroups {
                 .iter()
                 .filter_map(|group| self.suite_map.parallel_group(*group)?.first());
             let is_marker = markers.any(|marker| marker.key == header.key());
-            return ReportMatch::mismatch_if_ran(header)
-                .filter(|_| !is_marker)
-                .unwrap_or(ReportMatch::Unselected);
+            if is_marker {
+                return ReportMatch::Unselected;
+            }
+            return ReportMatch::mismatch_if_ran(header).unwrap_or(ReportMatch::Unselected);
         }
         let Some(current) = self.current.as_mut() else {
             // An interrupted process may still report skipped specs after it was told that there are no more groups.

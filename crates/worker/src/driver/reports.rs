@@ -283,7 +283,9 @@ impl Driver {
         };
         // If a disruptive spec has failed and the API server is down, the spec itself is blamed, so its failure counts.
         // The process still waits for the cluster to recover before its next spec.
-        self.failed_disruptive.take_if(|_| !unreachable);
+        if !unreachable {
+            self.failed_disruptive = None;
+        }
         let unreachable = unreachable && self.failed_disruptive != Some(ticket);
         report.cluster_lost = unreachable;
         if unreachable {

@@ -88,24 +88,33 @@ impl SerialGroups {
 
     /// Whether the serial phase has started, and an assigned group is running or still to come.
     pub(super) fn is_running(&self) -> bool {
-        let share = self.share.as_ref().filter(|_| self.started);
-        share.is_some_and(|share| share.range(self.cursor.0..).next().is_some())
+        self.started
+            && self
+                .share
+                .as_ref()
+                .is_some_and(|share| share.range(self.cursor.0..).next().is_some())
     }
 
     /// The rest of the serial list, if the next expected report belongs to an assigned group.
     pub(super) fn unreported_specs(&self) -> impl Iterator<Item = &ExpectedSpec> {
         let (group, spec_index) = self.cursor;
         let is_assigned = self.share.as_ref().is_some_and(|share| share.contains_key(&group));
-        let groups = self.suite_map.serial.get(group..).filter(|_| is_assigned).unwrap_or_default();
+        let groups =
+            if is_assigned { self.suite_map.serial.get(group..).unwrap_or_default() } else { &[] };
         groups.iter().flatten().skip(spec_index)
     }
 
     /// The assigned group that the process is running, unless it was discarded.
     pub(super) fn running_group(&self) -> Option<RunningGroup<'_>> {
+        if !self.started {
+            return None;
+        }
         let (group, spec_index) = self.cursor;
-        let assigned = self.share.as_ref().filter(|_| self.started)?.get(&group)?;
+        let assigned = self.share.as_ref()?.get(&group)?;
+        if assigned.is_discarded {
+            return None;
+        }
         RunningGroup::new(assigned.attempt, &self.suite_map.serial[group], spec_index)
-            .filter(|_| !assigned.is_discarded)
     }
 
     /// Whether the process's last report has ended a group.
@@ -193,7 +202,10 @@ impl SerialGroups {
 
     /// The next assigned group, which starts now. Each is returned only once.
     pub(super) fn take_starting_attempt(&mut self) -> Option<AttemptId> {
-        let share = self.share.as_ref().filter(|_| self.started)?;
+        if !self.started {
+            return None;
+        }
+        let share = self.share.as_ref()?;
         let (index, next) = share.range(self.cursor.0..).find(|(_, next)| !next.is_discarded)?;
         let previous = self.last_started.replace(*index);
         (previous != Some(*index)).then_some(next.attempt)

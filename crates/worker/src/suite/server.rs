@@ -121,14 +121,13 @@ impl Server {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
         let token = random_token()?.into();
-        let (message_errors, redactor) = Default::default();
         Ok(Self {
             listener,
             address,
             token,
             body_limit: DEFAULT_BODY_LIMIT,
-            message_errors,
-            redactor,
+            message_errors: None,
+            redactor: AssertUnwindSafe::default(),
             rpc: None,
         })
     }

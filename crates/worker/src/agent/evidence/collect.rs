@@ -120,9 +120,13 @@ pub(super) async fn collect_failure_evidence(
     spec.warnings = snapshot.warnings().iter().map(|text| quote(context, text)).collect();
     spec.namespaces.clone_from(&snapshot.namespaces);
     spec.gaps.extend(context.watcher.watch_error());
-    spec.gaps.extend(snapshot.is_cut.then(|| "it had more objects than are kept".to_owned()));
+    if snapshot.is_cut {
+        spec.gaps.push("it had more objects than are kept".to_owned());
+    }
     let mut unmet = unmet_requirements_in_pods(&snapshot);
-    unmet.extend(overlapped_probe_pods.then(|| UnmetNeed::new(OWN_PODS_NEED_ID, "")));
+    if overlapped_probe_pods {
+        unmet.push(UnmetNeed::new(OWN_PODS_NEED_ID, ""));
+    }
     unmet.extend(finished_spec.admission_problems.get().into_iter().flatten().cloned());
     if context.watcher.increment_collected_failures(&context.run) > MAX_FAILURES_WITH_FILES {
         spec.gaps.push(format!(
@@ -143,9 +147,10 @@ pub(super) async fn collect_failure_evidence(
                     .extend(errors_in_output(pod, &text).iter().map(|line| quote(context, line)));
             }
         }
-        spec.gaps
-            .extend(objects.is_err().then(|| "its objects could not be listed in time".to_owned()));
-        let objects = objects.ok().filter(|_| !snapshot.namespaces.is_empty());
+        if objects.is_err() {
+            spec.gaps.push("its objects could not be listed in time".to_owned());
+        }
+        let objects = if snapshot.namespaces.is_empty() { None } else { objects.ok() };
         let objects = objects.map(|(list, unread)| {
             spec.gaps
                 .extend(unread.into_iter().map(|kind| format!("its {kind} could not be listed")));
@@ -235,9 +240,9 @@ async fn collect_logs(
         spec.obstacles.iter().map(|obstacle| &obstacle.node).filter(|node| !node.is_empty());
     let mut nodes = Vec::new();
     for node in blocked_nodes.chain(snapshot.nodes.keys()) {
-        nodes.extend(
-            (nodes.len() < MAX_KUBELET_LOGS && !nodes.contains(node)).then(|| node.clone()),
-        );
+        if nodes.len() < MAX_KUBELET_LOGS && !nodes.contains(node) {
+            nodes.push(node.clone());
+        }
     }
     let cluster = &context.watcher.cluster;
     let kubelet_logs = nodes.iter().map(|node| {

@@ -54,9 +54,12 @@ pub(super) async fn report_waits(
             Err(_elapsed) => {}
         }
         let RunningSpec { attempt, started_at: since, .. } = running.borrow().clone();
-        let Some(attempt) = attempt.filter(|_| now().0 - since.0 > MIN_SPEC_AGE) else {
-            watcher.record_wait(run, process_mark, None);
-            continue;
+        let attempt = match attempt {
+            Some(attempt) if now().0 - since.0 > MIN_SPEC_AGE => attempt,
+            _ => {
+                watcher.record_wait(run, process_mark, None);
+                continue;
+            }
         };
         let WaitNote { text: note, cluster_fault, names_cause } =
             describe_wait(&context, attempt, since).unwrap_or_default();

@@ -103,9 +103,12 @@ impl ClusterWatcher {
     /// Says which kinds cannot be watched, and why. `None` if all can, or if some watches are still starting.
     pub(super) fn watch_error(&self) -> Option<String> {
         let outcomes = self.outcomes.borrow();
+        if outcomes.len() != WATCHED_KINDS.len() {
+            return None;
+        }
         let failed: Vec<_> =
             outcomes.iter().filter_map(|(kind, reason)| Some((*kind, reason.as_ref()?))).collect();
-        let (_, reason) = failed.first().filter(|_| outcomes.len() == WATCHED_KINDS.len())?;
+        let (_, reason) = failed.first()?;
         let kinds: Vec<_> = failed.iter().map(|(kind, _)| kind).collect();
         Some(format!("cannot watch {}: {reason}", multibeam_text::join_with_and(&kinds)))
     }

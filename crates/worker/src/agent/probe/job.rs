@@ -314,7 +314,7 @@ impl ProbeJob {
         if is_first && !doubts.is_empty() {
             self.notices.warn(format!("probe of {cluster}: {}", doubts.join("; "))).await;
         }
-        if let Some(fault) = faults.first().filter(|_| is_required) {
+        if is_required && let Some(fault) = faults.first() {
             self.abort_target(&fault.what, &fault.proof).await;
         }
     }

@@ -15,7 +15,10 @@ impl ProcessSupervisor {
         let is_due = matches!(request, Request::BeforeSuiteState)
             && driver.has_before_suite_passed()
             && !self.interrupted;
-        let Some(cluster) = self.context.cluster.clone().filter(|_| is_due) else { return false };
+        if !is_due {
+            return false;
+        }
+        let Some(cluster) = self.context.cluster.clone() else { return false };
         let check = self.before_suite_check.get_or_insert_with(|| {
             self.cancellable_tasks.spawn_boxed(async move {
                 cluster.cluster().request_fresh_credentials();

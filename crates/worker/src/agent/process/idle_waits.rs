@@ -100,7 +100,10 @@ impl ProcessSupervisor {
             return;
         };
         skipper.remove_placeholders();
-        let Some(next) = driver.running_serial_spec().filter(|_| !self.interrupted) else { return };
+        if self.interrupted {
+            return;
+        }
+        let Some(next) = driver.running_serial_spec() else { return };
         let is_first = !std::mem::replace(&mut skipper.has_started_serial_specs, true);
         if !has_idle_wait(&next.key.text) || job.target.placeholders_failed.load(Relaxed) {
             if is_first

@@ -21,9 +21,11 @@ use crate::suite::progress::{self, survives_progress_signal};
 impl ProcessSupervisor {
     /// Reads the cluster's identity once more before process 1 ends its session, because the build may have just changed.
     pub(super) fn report_final_identity(&mut self) {
-        let cluster =
-            self.context.cluster.clone().filter(|_| self.context.process.number.is_first());
-        let (Some(cluster), notices) = (cluster, self.context.notices.clone()) else { return };
+        if !self.context.process.number.is_first() {
+            return;
+        }
+        let Some(cluster) = self.context.cluster.clone() else { return };
+        let notices = self.context.notices.clone();
         self.required_tasks.spawn_boxed(async move {
             let read = async {
                 // Without this check, a cluster that is gone would be asked until the deadline.
@@ -107,7 +109,9 @@ impl ProcessSupervisor {
     /// Waits for the observer's pending evidence, unless the process was killed: then its exit must be reported
     /// promptly.
     pub(super) async fn finish_observer(&mut self) {
-        if let Some(observer) = self.context.observer.take().filter(|_| !self.killed) {
+        if let Some(observer) = self.context.observer.take()
+            && !self.killed
+        {
             observer.finish().await;
         }
     }

@@ -39,7 +39,9 @@ impl ProcessSupervisor {
                 if outage == Some(Outage::CredentialsRejected) {
                     driver.clear_disruptive_spec_blame();
                 }
-                if let Some(failure) = self.last_failure.take().filter(|_| outage.is_some()) {
+                if let Some(failure) = self.last_failure.take()
+                    && outage.is_some()
+                {
                     let message = collapse_white_space(&shorten_failure_message(&failure.message));
                     let spec = &failure.spec;
                     let cluster = &self.context.cluster_name;
@@ -64,7 +66,8 @@ impl ProcessSupervisor {
             }
             Ok(TaskOutcome::PauseEnded) => {
                 let answer = self.context.idle_wait_skipper.take_held_answer();
-                self.perform_outputs(&mut Vec::from_iter(answer)).await;
+                let mut outputs: Vec<_> = answer.into_iter().collect();
+                self.perform_outputs(&mut outputs).await;
                 None
             }
             Ok(TaskOutcome::InterruptTimer) => {
