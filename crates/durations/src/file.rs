@@ -256,7 +256,8 @@ impl Columns {
             |column: Option<usize>| column.and_then(|at| record.get(at)).unwrap_or_default();
         let unmarked_field = |column, title| {
             let is_marked = field(self.marked).split(' ').any(|marked| marked == title);
-            field(column).strip_prefix(TEXT_MARK).filter(|_| is_marked).unwrap_or(field(column))
+            let text = field(column);
+            if is_marked { text.strip_prefix(TEXT_MARK).unwrap_or(text) } else { text }
         };
         let spec = unmarked_field(Some(self.spec), "spec");
         if spec.trim().is_empty() {

@@ -161,7 +161,7 @@ impl Environment {
         thread::scope(|scope| {
             let parts = what_ifs.chunks(what_ifs.len().div_ceil(threads).max(1));
             let parts: Vec<_> = parts
-                .map(|part| scope.spawn(|| Vec::from_iter(part.iter().map(simulate_what_if))))
+                .map(|part| scope.spawn(|| part.iter().map(simulate_what_if).collect::<Vec<_>>()))
                 .collect();
             let simulated = self.expected_run(scenario)?;
             let initial_forecasts = self.initial_forecasts_from(scenario, &simulated)?;
@@ -257,8 +257,8 @@ impl Environment {
         let share_resources = |a: &ClusterId, b: &ClusterId| {
             a == b || self.hosts.get(a).is_some_and(|other| self.hosts.get(b) == Some(other))
         };
-        let mut unrelated = BTreeMap::from_iter(scenario.targets());
-        let mut to_visit = Vec::from_iter(unrelated.remove(&id));
+        let mut unrelated: BTreeMap<_, _> = scenario.targets().collect();
+        let mut to_visit: Vec<_> = unrelated.remove(&id).into_iter().collect();
         while let Some(related) = to_visit.pop() {
             let touches = |other: &ClusterId| {
                 related.clusters.iter().any(|cluster| share_resources(cluster, other))
@@ -333,7 +333,8 @@ fn random_durations(scenario: &Scenario, environment: &Environment, seed: u64) -
     let mut rng = SeededRng(seed);
     let contention = SeededRng(!seed).unit() * MAX_CONTENTION;
     let groups = scenario.targets().flat_map(|(id, target)| {
-        let hints = environment.hints.get(&id).filter(|_| environment.is_on_shared_host(target));
+        let hints =
+            if environment.is_on_shared_host(target) { environment.hints.get(&id) } else { None };
         target.plan.groups.iter().map(move |group| {
             let spread = target.spread.get(&group.id).copied().unwrap_or(DEFAULT_SPREAD);
             let spread = spread.clamp(*SPREAD_RANGE.start(), *SPREAD_RANGE.end());

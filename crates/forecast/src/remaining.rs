@@ -48,10 +48,9 @@ pub fn remaining_times(
     let unprepared: BTreeSet<TargetId> = scheduler.unprepared_targets().collect();
     let ends = simulation.result.ends.iter().filter(|(target, _)| !unprepared.contains(target));
     let time_left = |target: TargetId, end: Duration| {
-        let Some(backlog_time) =
-            throughput.time_left(target).filter(|_| has_known_load(scenario, target))
-        else {
-            return end.saturating_sub(elapsed);
+        let backlog_time = match throughput.time_left(target) {
+            Some(time) if has_known_load(scenario, target) => time,
+            _ => return end.saturating_sub(elapsed),
         };
         let parallel = simulation.result.bars.iter().filter(|execution| {
             execution.target == target && !execution.serial && !execution.is_beside

@@ -66,10 +66,13 @@ impl Run {
         } else {
             Duration::MAX
         };
-        let eligible = target.parallel_pool.batches().filter(|(_, batch)| {
-            candidate.check_group_kind(&usage, target.sample_group(batch), is_busy).is_ok()
-        });
-        let eligible = Vec::from_iter(eligible);
+        let eligible: Vec<_> = target
+            .parallel_pool
+            .batches()
+            .filter(|(_, batch)| {
+                candidate.check_group_kind(&usage, target.sample_group(batch), is_busy).is_ok()
+            })
+            .collect();
         let is_unblocked =
             |rank: &GroupRank| candidate.check_individual_group(&target.groups[&rank.id]).is_ok();
         let best_group = |max_duration: Duration, matches_kind: fn(&GroupKind) -> bool| {
@@ -88,13 +91,15 @@ impl Run {
         if usage.is_lightly_loaded() && can_wait() {
             group = best_group(expected, |kind| !kind.is_light).unwrap_or(group);
         }
-        match best_group(duration_limit, |kind| kind.has_guessed_duration)
-            .filter(|_| expected < time_left / 2)
+        if expected < time_left / 2
+            && let Some(guessed) = best_group(duration_limit, |kind| kind.has_guessed_duration)
         {
             // A group with a guessed duration is next in line. Queue nothing, so that the next idle process starts that
             // group.
-            Some(guessed) if is_busy && guessed != group => return None,
-            best_guessed => group = best_guessed.unwrap_or(group),
+            if is_busy && guessed != group {
+                return None;
+            }
+            group = guessed;
         }
         let priority = target.parallel_pool.priority_of(group.id);
         let higher_priority = eligible.iter().filter_map(|(_, eligible_batch)| {

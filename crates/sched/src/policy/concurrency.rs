@@ -231,12 +231,9 @@ impl Run {
     pub(crate) fn max_busy_processes(&self, session: &Session) -> u32 {
         let usage = self.apply_host_budget(session, self.count_usage(session, false));
         let target = &self.targets[&session.target];
-        match usage.weights {
-            _ if !target.parallel_pool.is_empty() && target.count_non_disruptive_waiting() == 0 => {
-                1
-            }
-            Some(_) if usage.is_full() => usage.busy,
-            _ => usage.max_busy,
+        if !target.parallel_pool.is_empty() && target.count_non_disruptive_waiting() == 0 {
+            return 1;
         }
+        if usage.weights.is_some() && usage.is_full() { usage.busy } else { usage.max_busy }
     }
 }

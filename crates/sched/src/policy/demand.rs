@@ -44,9 +44,10 @@ impl Run {
         let batches = target
             .waiting_batches_for(session.cluster)
             .filter(|(sample, _)| !cluster.must_run_alone(&sample.plan));
-        let next_groups = batches
-            .flat_map(|(_, batch)| batch.groups_no_longer_than(Duration::MAX).take(free + max_new));
-        for rank in BTreeSet::from_iter(next_groups) {
+        let next_groups: BTreeSet<_> = batches
+            .flat_map(|(_, batch)| batch.groups_no_longer_than(Duration::MAX).take(free + max_new))
+            .collect();
+        for rank in next_groups {
             let plan = &target.groups[&rank.id].plan;
             if usage.is_full() || admitted == free + max_new {
                 break;

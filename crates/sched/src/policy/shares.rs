@@ -43,11 +43,11 @@ impl Run {
         });
         let eligible: Vec<_> = eligible.filter(|group| !is_unavailable(group)).collect();
         // Take every group that was skipped or lost elsewhere, because other clusters may not be allowed to run it.
-        let tried_twins = eligible
+        let tried_twins: BTreeSet<_> = eligible
             .iter()
             .filter(|group| group.was_skipped_or_lost())
-            .filter_map(|group| group.plan.twin);
-        let tried_twins = BTreeSet::from_iter(tried_twins);
+            .filter_map(|group| group.plan.twin)
+            .collect();
         let is_retry = |group: &&Group| {
             group.was_skipped_or_lost()
                 || group.plan.twin.is_some_and(|group| tried_twins.contains(&group))
@@ -129,7 +129,9 @@ impl Run {
         let others = target.clusters.iter().filter(|other| **other != cluster);
         for other in others.filter(|other| !target.availability.is_quarantine_enforced(**other)) {
             let session = self.session_on(*other).filter(|session| session.target == id);
-            if let Some(session) = session.filter(|_| self.can_serve_target(id, *other)) {
+            if let Some(session) = session
+                && self.can_serve_target(id, *other)
+            {
                 loads.push(self.session_load(session));
             } else if self.should_reserve_share(id, cluster, *other) {
                 loads.push(idle_cluster_load(*other));

@@ -26,7 +26,9 @@ pub(crate) struct SuiteNodeTimes {
 impl SuiteNodeTimes {
     pub(crate) fn note_result(&mut self, cluster: ClusterId, has_failed: bool, now: Moment) {
         self.last_result = now;
-        self.failed_on.extend(has_failed.then_some(cluster));
+        if has_failed {
+            self.failed_on.insert(cluster);
+        }
     }
 
     /// When a process's teardown started. Ginkgo's process 1 may wait for the target's last spec result, so its
@@ -70,6 +72,9 @@ impl Run {
     /// When a session's oldest running after-suite started, and when to warn about it. Process 1 is ignored while
     /// another session is still running specs, because its `ReportAfterSuite` nodes wait for that session's results.
     pub(crate) fn after_suite_stall_times(&self, session: &Session) -> Option<(Moment, Moment)> {
+        if session.after_suite_stalled {
+            return None;
+        }
         let target = self.target(session.target).filter(|state| state.tracks_cluster_health())?;
         let times = &target.suite_node_times;
         let other_sessions_are_running = || {
@@ -78,11 +83,13 @@ impl Run {
             })
         };
         let since = session.processes.values().filter_map(|process| {
-            times
-                .teardown_started_at(process)
-                .filter(|_| !process.id.number.is_first() || !other_sessions_are_running())
+            let since = times.teardown_started_at(process)?;
+            if process.id.number.is_first() && other_sessions_are_running() {
+                return None;
+            }
+            Some(since)
         });
-        let since = since.min().filter(|_| !session.after_suite_stalled)?;
+        let since = since.min()?;
         let probe_allowance = if times.failed_on.contains(&session.cluster) {
             MAX_PROBE_WAIT
         } else {

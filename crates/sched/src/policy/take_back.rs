@@ -147,6 +147,9 @@ impl Run {
 
 /// A process's prefetched attempt, unless it was already requested back.
 fn returnable_attempt(holder: &Process) -> Option<AttemptId> {
-    let attempt = holder.prefetched_attempt().filter(|_| holder.stop_order().is_none())?;
+    if holder.stop_order().is_some() {
+        return None;
+    }
+    let attempt = holder.prefetched_attempt()?;
     holder.take_back_requested_at(attempt).is_none().then_some(attempt)
 }

@@ -106,7 +106,7 @@ impl Cluster {
 
     /// The host whose budget the cluster uses.
     pub(crate) fn shared_host(&self) -> Option<&HostId> {
-        self.host.as_ref().filter(|_| self.auto_bounds.is_some() && !self.given_up)
+        if self.auto_bounds.is_some() && !self.given_up { self.host.as_ref() } else { None }
     }
 
     /// Whether a group waits for a clean-up here.
@@ -117,13 +117,12 @@ impl Cluster {
 
 impl Worker {
     pub(crate) fn new(cluster: ClusterId, slots: u32, joined_at: Moment) -> Self {
-        let (prepared_targets, refused_targets) = Default::default();
         Self {
             cluster,
             slots,
             joined_at,
-            prepared_targets,
-            refused_targets,
+            prepared_targets: BTreeSet::new(),
+            refused_targets: BTreeSet::new(),
             reserved_for: None,
             exclusive_attempt: None,
             is_shutting_down: false,

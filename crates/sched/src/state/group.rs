@@ -104,15 +104,20 @@ impl Group {
             .sealed
             .map(|_| GroupEnd::Sealed)
             .or(recovered.given_up.as_ref().map(GroupEnd::from_loss));
-        let live = recovered.live.filter(|_| end.is_none()).map(|process| LiveAttempt {
-            number: recovered.attempts,
-            process,
-            cluster: None,
-            session_progress: 0,
-        });
+        let mut live_attempts = Vec::new();
+        if end.is_none()
+            && let Some(process) = recovered.live
+        {
+            live_attempts.push(LiveAttempt {
+                number: recovered.attempts,
+                process,
+                cluster: None,
+                session_progress: 0,
+            });
+        }
         Self {
             plan,
-            live_attempts: Vec::from_iter(live),
+            live_attempts,
             end,
             has_failed: recovered.sealed == Some(true),
             skip_retry: None,
@@ -207,7 +212,8 @@ impl Group {
     /// If the group has used up its attempts but has not been given up yet, the cause of its last loss.
     pub(crate) fn final_loss(&self, max_attempts: u32) -> Option<&LossCause> {
         let waits = !self.is_done() && (self.live_attempts.is_empty() || self.skip_retry.is_some());
-        self.losses.last().filter(|_| waits && self.is_exhausted(max_attempts))
+        let last = self.losses.last()?;
+        (waits && self.is_exhausted(max_attempts)).then_some(last)
     }
 
     /// Whether the group's losses leave it no further attempt.

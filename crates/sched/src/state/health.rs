@@ -112,15 +112,16 @@ impl HealthTracker {
     pub(crate) fn cluster_health(&self, id: ClusterId) -> ClusterHealth {
         let Some(evidence) = self.clusters.get(&id) else { return ClusterHealth::Healthy };
         let works_elsewhere = || self.clusters.values().any(|other| other.probe == Some(Ok(())));
-        match (&evidence.probe, &evidence.quarantine) {
-            (Some(Err(error)), _) if works_elsewhere() => {
-                ClusterHealth::Quarantined(format!("its probe failed: {error}"))
-            }
-            (_, Some(reason)) => ClusterHealth::Quarantined(reason.clone()),
-            _ if evidence.failure_streak >= SUSPECT_STREAK => {
-                ClusterHealth::Suspect(evidence.hold_until)
-            }
-            _ => ClusterHealth::Healthy,
+        if let Some(Err(error)) = &evidence.probe
+            && works_elsewhere()
+        {
+            ClusterHealth::Quarantined(format!("its probe failed: {error}"))
+        } else if let Some(reason) = &evidence.quarantine {
+            ClusterHealth::Quarantined(reason.clone())
+        } else if evidence.failure_streak >= SUSPECT_STREAK {
+            ClusterHealth::Suspect(evidence.hold_until)
+        } else {
+            ClusterHealth::Healthy
         }
     }
 }

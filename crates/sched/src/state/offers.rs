@@ -48,9 +48,10 @@ impl Target {
         cause: &LossCause,
         now: Moment,
     ) {
-        let Some(group) = self.groups.get_mut(&id).filter(|_| self.tallies.is_some()) else {
+        if self.tallies.is_none() {
             return;
-        };
+        }
+        let Some(group) = self.groups.get_mut(&id) else { return };
         if !group.lost_once_on.insert(cluster) || cause.is_crash_or_hang() {
             group.lost_on.insert(cluster);
             self.has_lost_twin |= group.plan.twin.is_some();
@@ -108,10 +109,12 @@ impl Target {
             && !group.is_done()
             && group.live_attempts.is_empty()
             && group.serial_sessions.is_empty();
-        let end = group.skip_retry.as_ref().filter(|_| has_nothing_pending).map(|retry| {
+        let end = if has_nothing_pending && let Some(retry) = &group.skip_retry {
             let is_lost = !retry.skipped.is_empty() && !group.lost_once_on.is_empty();
-            if is_lost { GroupEnd::GivenUp { failed: false } } else { GroupEnd::Sealed }
-        });
+            Some(if is_lost { GroupEnd::GivenUp { failed: false } } else { GroupEnd::Sealed })
+        } else {
+            None
+        };
         let is_unfinished = !group.is_done() && end.is_none();
         let is_serial = group.plan.serial;
         set_member(&mut self.skip_retries, id, is_unfinished && group.skip_retry.is_some());

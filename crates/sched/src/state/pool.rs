@@ -129,7 +129,7 @@ impl GroupPool {
         expected: Duration,
         weighted_time: Duration,
     ) {
-        let container = self.containers.get(&id).filter(|_| kind.has_guessed_duration);
+        let container = if kind.has_guessed_duration { self.containers.get(&id) } else { None };
         let longest = container
             .and_then(|container_id| self.members[container_id].0)
             .unwrap_or(Duration::MAX);

@@ -197,12 +197,10 @@ impl Process {
         let queued = listed.queued.filter(is_live);
         self.mode = match listed.stop {
             Some(mode) => {
-                let hung = running.first().filter(|_| mode == StopMode::Hung);
-                let reason = match mode {
-                    StopMode::Recall => StopReason::Recalled,
-                    _ => {
-                        hung.map_or(StopReason::TargetStops, |hung| StopReason::Hung(hung.attempt))
-                    }
+                let reason = match (mode, running.first()) {
+                    (StopMode::Recall, _) => StopReason::Recalled,
+                    (StopMode::Hung, Some(hung)) => StopReason::Hung(hung.attempt),
+                    _ => StopReason::TargetStops,
                 };
                 Mode::Stopping(StopOrder {
                     mode,

@@ -58,7 +58,8 @@ impl AttemptTallies {
     }
 
     pub(crate) fn open(&mut self, attempt: AttemptId, cluster: ClusterId, session: SessionId) {
-        let (states, skipped) = Default::default();
+        let states = BTreeMap::new();
+        let skipped = BTreeSet::new();
         self.open.insert(attempt, Tally { cluster, session, states, skipped });
     }
 

@@ -129,7 +129,9 @@ impl Target {
         let mut twin_counts: BTreeMap<Option<u32>, usize> = BTreeMap::new();
         plan.groups.iter().for_each(|plan| *twin_counts.entry(plan.twin).or_default() += 1);
         for mut plan in plan.groups {
-            plan.twin = plan.twin.filter(|_| twin_counts[&plan.twin] > 1);
+            if twin_counts[&plan.twin] == 1 {
+                plan.twin = None;
+            }
             let id = plan.id;
             let recovered = self.recovered.groups.get(&id);
             self.has_groups_avoiding_process_1 |= plan.avoid_first;
@@ -139,9 +141,10 @@ impl Target {
             self.groups.insert(id, group);
         }
         self.replay_recovered_attempts(now);
-        Vec::from_iter(self.groups.keys().copied())
-            .into_iter()
-            .for_each(|id| self.reindex_group(id));
+        let ids: Vec<_> = self.groups.keys().copied().collect();
+        for id in ids {
+            self.reindex_group(id);
+        }
     }
 
     pub(crate) fn tracks_cluster_health(&self) -> bool {
@@ -289,12 +292,14 @@ impl Target {
     pub(crate) fn final_verdict(&self, certified: bool) -> (Verdict, Option<NotRunCause>) {
         let is_unfinished = !self.is_finished();
         let cut_short = is_unfinished || self.min_verdict == Some(Verdict::Incomplete);
-        let cause = self.halt.as_ref().filter(|_| cut_short).map(|(_, cause)| cause.clone());
-        let verdict = match cause {
-            Some(NotRunCause::NoCluster(_)) => Verdict::Environment,
-            _ if self.has_skipped_itself() && !certified => Verdict::Passed,
-            _ if is_unfinished => Verdict::Incomplete,
-            _ => Verdict::Passed,
+        let cause =
+            if cut_short { self.halt.as_ref().map(|(_, cause)| cause.clone()) } else { None };
+        let verdict = if matches!(cause, Some(NotRunCause::NoCluster(_))) {
+            Verdict::Environment
+        } else if is_unfinished && (certified || !self.has_skipped_itself()) {
+            Verdict::Incomplete
+        } else {
+            Verdict::Passed
         };
         let groups = self.groups.values().map(|group| match group.end {
             Some(GroupEnd::GivenUp { failed: false }) => Verdict::Incomplete,

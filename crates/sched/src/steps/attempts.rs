@@ -103,7 +103,9 @@ impl Run {
         let Some(group) = target.groups.get_mut(&attempt.group) else { return };
         let has_skip_retry = group.skip_retry.is_some();
         // Unless the group is retried after a skip, drop its other attempts, which the ledger will refuse.
-        group.live_attempts.retain(|_| has_skip_retry);
+        if !has_skip_retry {
+            group.live_attempts.clear();
+        }
         if let Some(duration) = duration {
             target.parallel_pool.record_duration(attempt.group, duration);
         }
@@ -182,7 +184,7 @@ impl Run {
         } else {
             self.pass_schedule.needs_full_pass = true
         }
-        let session = self.sessions.get(&process.session).filter(|_| !was_requested);
+        let session = if was_requested { None } else { self.sessions.get(&process.session) };
         let progress = session.map(|session| session.finished_attempts);
         let target = self.target_mut(attempt.target);
         let is_stopping = target.halt_mode().is_some();
@@ -191,12 +193,14 @@ impl Run {
         let Some(group) = group else {
             return;
         };
-        let give_up_cause = group.record_return(attempt.number, progress).filter(|_| !is_stopping);
-        let decision = give_up_cause.and_then(|cause| {
+        let give_up_cause = group.record_return(attempt.number, progress);
+        let decision = if !is_stopping && let Some(cause) = give_up_cause {
             let decision = target.give_up(attempt.target, attempt.group, cause);
             target.remove_from_serial_share(attempt.group, process.session);
             decision
-        });
+        } else {
+            None
+        };
         target.reindex_group(attempt.group);
         if let Some(decision) = decision {
             self.commit(vec![decision]);
@@ -211,9 +215,13 @@ impl Run {
         process.start_skipping();
         // An attempt that was interrupted because it hung has clearly started, even though it is reported as not run.
         let hung = process.running_attempts().iter().find(|run| run.attempt == attempt);
-        match hung.filter(|_| process.is_hung(attempt)).map(hang_loss_cause) {
-            Some(cause) => self.lose_attempt(attempt, cause),
-            None => self.return_attempt(attempt),
+        if let Some(hung) = hung
+            && process.is_hung(attempt)
+        {
+            let cause = hang_loss_cause(hung);
+            self.lose_attempt(attempt, cause);
+        } else {
+            self.return_attempt(attempt);
         }
     }
 
@@ -263,7 +271,9 @@ impl Run {
                 if let Some((retry, (tally, _))) = group.skip_retry.as_mut().zip(tally) {
                     group.serial_sessions.remove(&tally.session);
                     let is_new = retry.tried_on.insert(tally.cluster);
-                    self.notices.extend(is_new.then_some(Output::SkipRetryRefused));
+                    if is_new {
+                        self.notices.push(Output::SkipRetryRefused);
+                    }
                 }
                 self.complete_attempt(attempt, false);
                 holder.and_then(|process| self.detach_attempt(attempt, process, false));

@@ -66,8 +66,11 @@ impl Run {
                 self.return_attempt(running.attempt);
                 continue;
             }
+            if process.is_hung(running.attempt) {
+                self.lose_attempt(running.attempt, hang_loss_cause(running));
+                continue;
+            }
             let cause = match process.stop_order() {
-                _ if process.is_hung(running.attempt) => hang_loss_cause(running),
                 Some(StopOrder { reason: StopReason::ClusterGivenUp, .. }) => {
                     LossCause::ClusterLost { cluster: self.clusters[&cluster].name.clone() }
                 }

@@ -29,7 +29,8 @@ impl Run {
             .targets
             .iter()
             .filter(|(_, target)| target.tracks_cluster_health() && target.can_start_groups());
-        for id in Vec::from_iter(tracked.map(|(id, _)| *id)) {
+        let tracked: Vec<_> = tracked.map(|(id, _)| *id).collect();
+        for id in tracked {
             let sessions: Vec<_> = self.sessions_of(id).map(|session| session.id).collect();
             sessions.iter().for_each(|session| self.check_before_suite_stall(*session));
             self.update_availability(id);
@@ -148,8 +149,7 @@ impl Run {
         let withdrawn = self.remaining_serial_share(session).filter(|(sample, _)| {
             prefers_other_cluster(sample) || is_late && !must_run_here(sample)
         });
-        let withdrawn = withdrawn.flat_map(|(_, batch)| batch.ids());
-        let withdrawn = Vec::from_iter(withdrawn);
+        let withdrawn: Vec<_> = withdrawn.flat_map(|(_, batch)| batch.ids()).collect();
         let target = session.target;
         self.pass_schedule.changed |= !withdrawn.is_empty();
         withdrawn

@@ -90,7 +90,7 @@ impl Run {
                 let disruptive_attempt = self.disruptive_attempt(cluster);
                 if let Some(cluster) = self.clusters.get_mut(&cluster) {
                     if ready || cluster.is_ready() {
-                        cluster.disrupted_by = disruptive_attempt.filter(|_| !ready);
+                        cluster.disrupted_by = if ready { None } else { disruptive_attempt };
                     }
                     let since = cluster.unready_since.unwrap_or(now);
                     cluster.unready_since = (!ready).then_some(since);

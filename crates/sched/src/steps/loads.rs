@@ -69,10 +69,12 @@ impl Run {
         let neighbor_has_warned =
             self.host_neighbors(id).any(|(_, other)| other.has_warned_of_overload);
         let Some(cluster) = self.clusters.get_mut(&id) else { return false };
-        let Some(bounds) = cluster.auto_bounds.filter(|_| limit_applies && !self.fixed_concurrency)
-        else {
-            cluster.concurrency_limit.note_load_level(self.now, load_level);
-            return false;
+        let bounds = match cluster.auto_bounds {
+            Some(bounds) if limit_applies && !self.fixed_concurrency => bounds,
+            _ => {
+                cluster.concurrency_limit.note_load_level(self.now, load_level);
+                return false;
+            }
         };
         let limits_before = (cluster.auto_concurrency_limit(), cluster.host_budget());
         cluster.host_limit.adapt_to_load(

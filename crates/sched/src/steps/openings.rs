@@ -19,7 +19,8 @@ impl Run {
     /// Opens a session on each free cluster. If several targets share the cluster, the one that ran there least
     /// recently goes first.
     pub(super) fn open_sessions(&mut self) {
-        for cluster in Vec::from_iter(self.clusters.keys().copied()) {
+        let clusters: Vec<_> = self.clusters.keys().copied().collect();
+        for cluster in clusters {
             let state = &self.clusters[&cluster];
             if !state.is_free() || !state.is_usable() {
                 continue;
@@ -71,8 +72,11 @@ impl Run {
             && (self.runs_serial_first(target, cluster)
                 || self.should_run_only_serial_groups(target, cluster, &serial_share));
         let parallel_groups = if is_serial_only { 0 } else { parallel_groups };
-        let overlapping =
-            self.group_to_overlap(target, cluster, &serial_share).filter(|_| parallel_groups > 0);
+        let overlapping = if parallel_groups > 0 {
+            self.group_to_overlap(target, cluster, &serial_share)
+        } else {
+            None
+        };
         serial_share.retain(|group| Some(*group) != overlapping);
         let id = self.new_session_id();
         serial_share
@@ -176,9 +180,10 @@ impl Run {
         entry.finished = false;
         let id = ProcessId { session: session.id, number, incarnation: entry.incarnations };
         session.processes.insert(number, Process::new(id, worker.clone(), self.now));
-        let share = Vec::from_iter(
-            share.inspect(|groups| session.serial_share.clone_from(groups)).unwrap_or_default(),
-        );
+        if let Some(groups) = &share {
+            session.serial_share.clone_from(groups);
+        }
+        let share: Vec<_> = share.unwrap_or_default().into_iter().collect();
         let total = StartProcess::total_for(session.parallel_total, number);
         let start = StartProcess {
             target: session.target,

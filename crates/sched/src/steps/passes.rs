@@ -50,11 +50,13 @@ pub(crate) fn routine_event_source(input: &Input) -> Option<ProcessId> {
 impl Run {
     /// Runs a full pass after an input, or a quick pass for the source of a routine event.
     pub(super) fn run_pass(&mut self, event_source: Option<ProcessId>) {
-        match event_source.filter(|_| {
-            self.pass_schedule.may_defer(self.now) && !self.pass_schedule.needs_full_pass
-        }) {
-            Some(process) => self.quick_pass(process),
-            None => self.pass_schedule.needs_full_pass = true,
+        if let Some(process) = event_source
+            && self.pass_schedule.may_defer(self.now)
+            && !self.pass_schedule.needs_full_pass
+        {
+            self.quick_pass(process);
+        } else {
+            self.pass_schedule.needs_full_pass = true;
         }
         if self.pass_schedule.needs_full_pass {
             self.run_full_pass();

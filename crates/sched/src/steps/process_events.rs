@@ -188,8 +188,9 @@ impl Run {
             session.facts.push(fact.clone());
             let first_worker = session.first_process().map(|process| process.worker.clone());
             let workers = session.processes.values().map(|process| process.worker.clone());
-            let others = workers.filter(|worker| Some(worker) != first_worker.as_ref());
-            for worker in BTreeSet::from_iter(others) {
+            let others: BTreeSet<_> =
+                workers.filter(|worker| Some(worker) != first_worker.as_ref()).collect();
+            for worker in others {
                 self.outputs.push(Output::SendFact { worker, session: id, fact: fact.clone() });
             }
         }

@@ -15,11 +15,10 @@ impl Run {
     pub(super) fn check_before_suite_stall(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
         let is_due = |at: Option<_>| at.is_some_and(|at| at <= self.now);
-        let Some(since) =
-            session.starting_since().filter(|_| is_due(self.before_suite_stalls_at(session)))
-        else {
+        let Some(since) = session.starting_since() else { return };
+        if !is_due(self.before_suite_stalls_at(session)) {
             return;
-        };
+        }
         let target = session.target;
         let cluster = session.cluster;
         let secs = self.now.since(since).as_secs();

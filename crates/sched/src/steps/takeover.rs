@@ -50,8 +50,10 @@ impl Run {
     fn restore_session(&mut self, id: SessionId, recovered: RecoveredSession) {
         let target = recovered.target;
         let cluster = recovered.cluster;
-        let state = self.clusters.get_mut(&cluster).filter(|_| self.targets.contains_key(&target));
-        let Some(state) = state else { return };
+        if !self.targets.contains_key(&target) {
+            return;
+        }
+        let Some(state) = self.clusters.get_mut(&cluster) else { return };
         // Of two sessions on a cluster, the side session is the second.
         let is_side = state.session.is_some();
         *if is_side { &mut state.side_session } else { &mut state.session } = Some(id);
@@ -130,7 +132,9 @@ impl Run {
                 let runs_here =
                     group.live_attempts.iter().any(|live| live.process.session == session.id);
                 if runs_here || group.needs_attempt_on(session.cluster) {
-                    group.serial_sessions.retain(|_| group.skip_retry.is_some());
+                    if group.skip_retry.is_none() {
+                        group.serial_sessions.clear();
+                    }
                     target.add_to_serial_share(*id, session.id);
                 }
             }
@@ -165,9 +169,10 @@ impl Run {
     pub(super) fn give_up_exhausted_groups(&mut self, id: TargetId) {
         let attempts = self.limits.attempts;
         let limit_applies = self.failover.as_ref().is_some_and(|failover| !failover.resumed);
-        let Some(target) = self.targets.get_mut(&id).filter(|_| limit_applies) else {
+        if !limit_applies {
             return;
-        };
+        }
+        let Some(target) = self.targets.get_mut(&id) else { return };
         let exhausted = target.groups.values().filter_map(|group| {
             let cause = group.final_loss(attempts)?.clone();
             Some((group.plan.id, cause))
@@ -188,15 +193,15 @@ impl Run {
     pub(super) fn adopt_processes(&mut self, worker: &WorkerId, inventory: Vec<ListedProcess>) {
         for listed in inventory {
             let id = listed.process;
-            match self.process(id) {
-                Some(existing) if existing.worker == *worker => {
-                    // Ignore an inventory that arrives twice.
-                    if existing.is_unknown_since_failover() {
-                        self.adopt_process(listed);
-                    }
+            if let Some(existing) = self.process(id)
+                && existing.worker == *worker
+            {
+                // Ignore an inventory that arrives twice.
+                if existing.is_unknown_since_failover() {
+                    self.adopt_process(listed);
                 }
-                _ if listed.has_ended() => {}
-                _ => self.send_order(worker.clone(), id, ProcessOrder::Stop(StopMode::Kill)),
+            } else if !listed.has_ended() {
+                self.send_order(worker.clone(), id, ProcessOrder::Stop(StopMode::Kill));
             }
         }
         let worker_processes = self.processes().filter(|(_, process)| process.worker == *worker);

@@ -32,7 +32,7 @@ impl Run {
             hung.into_iter().chain(self.kill_deadline(session, process))
         });
         let clusters = self.clusters.values().flat_map(|cluster| {
-            let unready = cluster.unready_since.filter(|_| !cluster.given_up);
+            let unready = if cluster.given_up { None } else { cluster.unready_since };
             let assignees =
                 cluster.cleanups.values().filter_map(|cleaning| cleaning.assignee.as_ref());
             let cleaning = assignees.map(|(_, until)| *until);
@@ -49,11 +49,14 @@ impl Run {
         });
         let unprepared = self.workers.values().map(|worker| worker.joined_at + PREPARE_TIMEOUT);
         let unprepared = unprepared.filter(|at| needs_worker && *at > self.now);
-        let failover = self.failover.as_ref().filter(|_| self.missing_workers().next().is_some());
+        let failover_deadline = match &self.failover {
+            Some(failover) if self.missing_workers().next().is_some() => Some(failover.deadline),
+            _ => None,
+        };
         let reconsider =
             self.pass_schedule.has_waiting_process.then(|| self.now + RECHECK_INTERVAL);
         processes
-            .chain(failover.map(|failover| failover.deadline))
+            .chain(failover_deadline)
             .chain(reconsider)
             .chain(clusters)
             .chain(targets)

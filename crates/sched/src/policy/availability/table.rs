@@ -43,7 +43,7 @@ impl Target {
     /// Whether no higher-ranked cluster can run the group. Serial groups with the same spec text (twins) must run on
     /// the same cluster, so a loss of one counts against that cluster for all of them.
     pub(crate) fn is_preferred_cluster(&self, group: &Group, cluster: ClusterId) -> bool {
-        let twin = group.plan.twin.filter(|_| self.has_lost_twin);
+        let twin = if self.has_lost_twin { group.plan.twin } else { None };
         let twins = || {
             self.sampled_batches(&self.serial_pool).filter(|(sample, _)| sample.plan.twin == twin)
         };

@@ -38,7 +38,7 @@ impl Process {
 
     /// The attempt that is queued behind a running one.
     pub(crate) fn prefetched_attempt(&self) -> Option<AttemptId> {
-        self.queued_attempt().filter(|_| !self.running_attempts().is_empty())
+        if self.running_attempts().is_empty() { None } else { self.queued_attempt() }
     }
 
     /// When the process was asked to give an attempt back, if it was.
