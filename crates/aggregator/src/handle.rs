@@ -105,10 +105,11 @@ impl LedgerHandle {
         // Keep duplicate and oversized attachments out of the log. A new leader may not know the run yet; in that case,
         // the attachment is checked only when it is applied.
         let declined = self.read(|ledger| {
-            ledger
-                .run(&attachment.run)
-                .filter(|_| is_leader)
-                .and_then(|_| ledger.precheck_attachment(&attachment))
+            if is_leader && ledger.run(&attachment.run).is_some() {
+                ledger.precheck_attachment(&attachment)
+            } else {
+                None
+            }
         });
         if let Some(reply) = declined {
             return Ok(vec![reply]);

@@ -145,7 +145,9 @@ pub fn render(
     mut out: &mut dyn Write,
 ) -> Result<(), FileError> {
     let record = ledger.run_record(run).ok_or_else(|| FileError::NoRun { run: run.clone() })?;
-    if let Some(target) = target.filter(|_| file == CATALOG_FILE_NAME) {
+    if let Some(target) = target
+        && file == CATALOG_FILE_NAME
+    {
         let catalog = read_stored_catalog(ledger, &record, target)?
             .ok_or(FileError::NotDiscovered { target })?;
         return Ok(out.write_all(&catalog.to_json()).map_err(RenderError::from)?);

@@ -56,10 +56,12 @@ pub enum SpecDisposition {
 impl SpecDisposition {
     /// Classifies a spec by its report.
     pub fn from_summary(spec: &SpecSummary) -> Self {
+        if spec.is_unselected() {
+            return Self::Unselected;
+        }
         let message = spec.failure_message.as_deref().unwrap_or_default();
         let has_crashed = CRASH_PREFIXES.iter().any(|prefix| message.starts_with(prefix));
         match spec.state {
-            _ if spec.is_unselected() => Self::Unselected,
             SpecState::Passed => Self::Passed,
             SpecState::Skipped => Self::from_skip_message(message),
             SpecState::Failed if has_crashed => Self::Crashed,
@@ -130,7 +132,10 @@ impl FailedProcess {
     /// Returns how a process failed: `message` without the leading process name and number. Returns an empty string
     /// unless `name`, the name of the report entry, is [`Self::NAME`], which identifies entries for failed processes.
     pub fn how<'a>(name: &str, message: &'a str) -> &'a str {
-        let after_name = message.strip_prefix(Self::NAME).filter(|_| name == Self::NAME);
+        if name != Self::NAME {
+            return "";
+        }
+        let after_name = message.strip_prefix(Self::NAME);
         after_name.and_then(|rest| rest.trim_start().split_once(' ')).map_or("", |(_, cause)| cause)
     }
 }

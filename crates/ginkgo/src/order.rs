@@ -185,13 +185,12 @@ impl<'a> ObservedOrder<'a> {
         if self.parallel.is_empty() || self.serial.is_empty() {
             return Ok((0..self.listed.len()).collect());
         }
-        let groups = match ordered {
+        let groups = if self.randomize_all {
+            let ordered = ordered.as_ref().map_err(|error| *error)?;
+            self.arrange_if_consistent(ordered)
+        } else {
             // If only outermost nodes are shuffled, it makes no difference which containers are Ordered.
-            _ if !self.randomize_all => {
-                self.arrange_if_consistent(&self.containers.keys().copied().collect())
-            }
-            Ok(ordered) => self.arrange_if_consistent(ordered),
-            Err(error) => return Err(*error),
+            self.arrange_if_consistent(&self.containers.keys().copied().collect())
         };
         Ok(groups.ok_or(OrderInferenceError::Unknown)?.iter().flat_map(Group::spec_range).collect())
     }

@@ -170,7 +170,9 @@ fn stable_ranks(probes: &[&ProbeOutcome]) -> Vec<i64> {
         {
             for (key, change) in [(first_key, 1), (other_key, -1)] {
                 let count = unmatched.remove(key).unwrap_or_default() + change;
-                unmatched.extend((count != 0).then_some((key, count)));
+                if count != 0 {
+                    unmatched.insert(key, count);
+                }
             }
             *is_boundary &= unmatched.is_empty();
         }
@@ -206,7 +208,10 @@ pub fn priority_tiers(discovery: &DiscoveryRecord) -> BTreeMap<GroupId, u32> {
         })
         .collect();
     let container = |index: usize| {
-        let header = &dry_run.specs.get(index).filter(|_| !catalog.randomize_all)?.header;
+        if catalog.randomize_all {
+            return None;
+        }
+        let header = &dry_run.specs.get(index)?.header;
         header.container_hierarchy_locations.first().zip(header.container_hierarchy_texts.first())
     };
     let mut highest = BTreeMap::new();

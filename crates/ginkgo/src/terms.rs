@@ -13,8 +13,11 @@ pub fn split_alternatives(pattern: &str) -> Vec<&str> {
     let mut is_escaped = false;
     let mut first_group_end = None;
     for (index, character) in pattern.char_indices() {
+        if is_escaped {
+            is_escaped = false;
+            continue;
+        }
         match (character, class_start) {
-            _ if is_escaped => is_escaped = false,
             ('\\', _) => is_escaped = true,
             ('[', None) => class_start = Some(index),
             (']', Some(open)) => {
@@ -23,7 +26,9 @@ pub fn split_alternatives(pattern: &str) -> Vec<&str> {
                 let members = &pattern[open + 1..index];
                 let class_continues = ["", "^"].contains(&members)
                     || members.ends_with(':') && members.contains("[:");
-                class_start = class_start.filter(|_| class_continues);
+                if !class_continues {
+                    class_start = None;
+                }
             }
             ('(', None) if depth == 0 && sets_flags(&pattern[index..]) => return vec![pattern],
             ('(', None) => depth += 1,
@@ -39,8 +44,9 @@ pub fn split_alternatives(pattern: &str) -> Vec<&str> {
         }
     }
     let inner = pattern.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
-    match inner.filter(|_| first_group_end.is_some_and(|index| index + 1 == pattern.len())) {
-        Some(inner) if !inner.starts_with(['?', '(']) => split_alternatives(inner),
+    let is_one_group = first_group_end.is_some_and(|index| index + 1 == pattern.len());
+    match inner {
+        Some(inner) if is_one_group && !inner.starts_with(['?', '(']) => split_alternatives(inner),
         _ => alternatives.into_iter().chain([&pattern[term_start..]]).collect(),
     }
 }

@@ -322,7 +322,9 @@ impl Service<Request<Body>> for Endpoints {
         let (channel_id, mut channel) = self.ready.take().unwrap_or_else(|| self.current_channel());
         let this = self.clone();
         let basis = self.tracker.as_ref().map(|tracker| tracker.borrow().basis());
-        basis.inspect(|basis| basis.confirmed.write(request.headers_mut()));
+        if let Some(basis) = &basis {
+            basis.confirmed.write(request.headers_mut());
+        }
         Box::pin(async move {
             let response = channel.call(request).await;
             if let (Some(tracker), Some(basis), Ok(response)) = (&this.tracker, basis, &response)

@@ -66,7 +66,7 @@ fn owner_in_row(row: &str, ends: [(IpAddr, u16); 2]) -> Option<u32> {
     let user = columns.nth(4)?;
     let inode = columns.nth(1)?;
     // A socket that its process has closed has no inode, and is listed as root's.
-    user.parse().ok().filter(|_| inode != "0")
+    if inode == "0" { None } else { user.parse().ok() }
 }
 
 /// Parses `0100007F:1F90`. The address consists of 32-bit words in the byte order of the host.

@@ -313,7 +313,9 @@ impl ServerAttempts {
     fn on_ask(&mut self) {
         self.pending_since = Some(Instant::now());
         self.was_asked_this_round = true;
-        self.refusal.take_if(|_| !self.is_refusal_slow);
+        if !self.is_refusal_slow {
+            self.refusal = None;
+        }
     }
 
     fn on_refusal(&mut self, status: Status) {

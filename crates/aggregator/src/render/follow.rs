@@ -75,7 +75,9 @@ impl LogFollower {
         for (reference, (target, failed_on)) in self.new_reports(&record, &run_spec) {
             self.sent.insert(reference);
             let mut lines = self.report_lines(&record, &run_spec, reference, target)?;
-            if let Some(cluster) = failed_on.filter(|_| !lines.is_empty()) {
+            if let Some(cluster) = failed_on
+                && !lines.is_empty()
+            {
                 lines.insert(1, format!("  on cluster {}", cluster_name(&run_spec, cluster)));
             }
             if !lines.is_empty() && !emit(lines) {
@@ -106,8 +108,8 @@ impl LogFollower {
                 .is_some_and(|entry| entry.clusters.len() > 1);
             for group in target_record.groups.values() {
                 let reported = group.attempts.iter().flat_map(|attempt| attempt.received.values());
-                let specs =
-                    Vec::from_iter(reported.map(|report| report.spec).collect::<BTreeSet<_>>());
+                let specs: BTreeSet<_> = reported.map(|report| report.spec).collect();
+                let specs: Vec<_> = specs.into_iter().collect();
                 let unfinished = record.unfinished_attempt(target_record, group, true);
                 for ended in group.endings(&specs, unfinished) {
                     let Some((attempt, report)) = ended.attempt.zip(ended.report) else { continue };
@@ -116,11 +118,13 @@ impl LogFollower {
                         continue;
                     }
                     let shows_cluster = is_multi_cluster && report.state.is_failure();
-                    let failed_on = record.cluster_of(attempt).filter(|_| shows_cluster);
-                    unsent.insert(report.payload, (*target, failed_on));
+                    if !shows_cluster {
+                        unsent.insert(report.payload, (*target, None));
+                        continue;
+                    }
+                    unsent.insert(report.payload, (*target, record.cluster_of(attempt)));
                     // The spec may also have failed on another cluster.
-                    for (other, failure) in group.failures_of(ended.spec).filter(|_| shows_cluster)
-                    {
+                    for (other, failure) in group.failures_of(ended.spec) {
                         if failure.ending() != SpecEnding::Interrupted(InterruptCause::Other) {
                             unsent.insert(failure.payload, (*target, record.cluster_of(other)));
                         }
@@ -163,9 +167,11 @@ impl LogFollower {
             .map_err(|source| PayloadError::Report { index: reference.index, source })?;
         let summary = SpecSummary::parse(&bytes)
             .map_err(|source| PayloadError::Report { index: reference.index, source })?;
-        let text = match self.catalogs.get(&target).filter(|_| summary.is_spec()) {
-            Some(catalog) => summary.full_text(catalog.ginkgo.exact_or_oldest()),
-            None => summary.name(),
+        let text = match self.catalogs.get(&target) {
+            Some(catalog) if summary.is_spec() => {
+                summary.full_text(catalog.ginkgo.exact_or_oldest())
+            }
+            _ => summary.name(),
         };
         if let Some(matching) = self.matching_specs.get(&target)
             && !matching.contains(&summary.id())

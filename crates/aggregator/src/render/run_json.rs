@@ -83,8 +83,9 @@ pub(super) fn summarize_run(
         let merged = plan.as_ref().map(|plan| merge_for_result_files(record, id, plan));
         if let Some(builds) = merged.as_ref().map(|merged| TestedBuilds::new(&tested, merged)) {
             notes.extend(builds.notes(run_spec).into_iter().map(named));
-            not_certifiable
-                .extend(builds.are_several().then(|| named(SEVERAL_BUILDS_REASON.to_owned())));
+            if builds.are_several() {
+                not_certifiable.push(named(SEVERAL_BUILDS_REASON.to_owned()));
+            }
         }
         let forecast = ledger.read(|ledger| ledger.initial_forecast(&record.run, id).copied());
         targets.push(TargetJson {

@@ -38,8 +38,9 @@ pub(super) fn build_suite_header(
     // A run can be stopped when every spec has a result, for example before its after-suite.
     let is_unfinished = !record.targets.get(&target).is_some_and(|target| target.is_complete());
     let mut reasons = merged.reasons.clone();
-    reasons
-        .extend((is_unfinished && merged.succeeded()).then(|| UNFINISHED_SUITE_REASON.to_owned()));
+    if is_unfinished && merged.succeeded() {
+        reasons.push(UNFINISHED_SUITE_REASON.to_owned());
+    }
     Ok(SuiteHeader {
         suite_succeeded: merged.succeeded() && !is_unfinished,
         special_suite_failure_reasons: reasons,

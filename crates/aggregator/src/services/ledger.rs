@@ -111,8 +111,11 @@ impl LedgerService {
             let record = ledger.run(run);
             let cluster = record.as_ref().and_then(|record| cluster_of_change(record, change));
             // Cluster names come from the run's configuration, which never changes, so copy it only on a cache miss.
-            let spec = record.filter(|_| !self.cluster_names.contains(run));
-            (cluster, spec.map(|record| record.spec.clone()))
+            let spec = match record {
+                Some(record) if !self.cluster_names.contains(run) => Some(record.spec.clone()),
+                _ => None,
+            };
+            (cluster, spec)
         });
         let Some(cluster) = cluster else { return Ok(()) };
         let name = self.cluster_names.name(run, cluster, spec.as_deref());
@@ -338,7 +341,7 @@ fn run_row(RunSummary { entry: summary, name, .. }: &RunSummary) -> wire::RunRow
         (None, true) => wire::RunState::Cancelling,
         (None, false) => wire::RunState::Running,
     };
-    let verdict = summary.verdict.filter(|_| summary.ended.is_some());
+    let verdict = if summary.ended.is_some() { summary.verdict } else { None };
     wire::RunRow {
         run: summary.run.0.clone(),
         name: name.clone(),

@@ -2,7 +2,7 @@
 
 /// For each value, how many different values are smaller.
 pub(super) fn dense_ranks<T: Ord>(values: &[T]) -> Vec<usize> {
-    let mut sorted_indices = Vec::from_iter(0..values.len());
+    let mut sorted_indices: Vec<_> = (0..values.len()).collect();
     sorted_indices.sort_unstable_by_key(|index| &values[*index]);
     let mut ranks = vec![0; values.len()];
     for (rank, tied_indices) in

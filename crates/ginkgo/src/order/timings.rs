@@ -26,9 +26,11 @@ impl GroupTimings {
             guess_ordered_containers(std::slice::from_ref(&order)).unwrap_or_default();
         let ordered_containers = container_guesses.into_iter().next().unwrap_or_default();
         let total_specs = run.suite.header.pre_run_stats.total_specs;
-        let earlier = earlier.groups.iter().filter(|_| earlier.total_specs == total_specs);
-        let earlier: BTreeMap<_, _> =
-            earlier.map(|(group, duration)| (group.rank, *duration)).collect();
+        let earlier: BTreeMap<_, _> = if earlier.total_specs == total_specs {
+            earlier.groups.iter().map(|(group, duration)| (group.rank, *duration)).collect()
+        } else {
+            BTreeMap::new()
+        };
         let with_duration = |group: Group| {
             let nanos = order.listed[group.spec_range()].iter().map(|spec| spec.header.run_time);
             match u64::try_from(nanos.fold(0, i64::saturating_add)) {

@@ -215,7 +215,9 @@ impl Codec {
                 ("", self.types.find_struct("Report").ok_or(RpcError::Malformed)?.0, json)
             }
         };
-        let (mut out, mut response, mut content) = <(GobWriter, GobWriter, GobWriter)>::default();
+        let mut out = GobWriter::default();
+        let mut response = GobWriter::default();
+        let mut content = GobWriter::default();
         if self.sent_types.is_empty() || self.is_struct(id) && id != RESPONSE_TYPE {
             for (id, gob_type) in self.types.iter().filter(|(id, _)| self.sent_types.insert(*id)) {
                 out.message(-id, &gob_type.definition);

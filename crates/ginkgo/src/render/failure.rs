@@ -79,7 +79,7 @@ pub(super) fn print_full<W: Write>(
         out.write_block(0, "\n")?;
         progress::print(out, indent, false, &failure.progress_report)?;
     }
-    if let Some(additional) = failure.additional_failure.as_ref().filter(|_| with_additional) {
+    if with_additional && let Some(additional) = &failure.additional_failure {
         out.write_block(0, "\n")?;
         print_full(out, indent, additional.state, &additional.failure, true)?;
     }

@@ -13,8 +13,8 @@ use crate::report::EntryValue;
 pub(super) fn format_for_timeline(value: &EntryValue) -> String {
     match decode(value) {
         Value::Null => String::new(),
-        _ if !value.representation.is_empty() => value.representation.clone(),
-        decoded => format_like_go(&decoded),
+        decoded if value.representation.is_empty() => format_like_go(&decoded),
+        _ => value.representation.clone(),
     }
 }
 

@@ -32,15 +32,14 @@ impl Printer<Vec<u8>> {
 
 impl<W: Write> Printer<W> {
     pub(super) fn new(out: W) -> Self {
-        let (settings, palette, bytes_written, github_command_ranges) = Default::default();
         Self {
             out,
             at_line_start: true,
             after_delimiter: false,
-            settings,
-            palette,
-            bytes_written,
-            github_command_ranges,
+            settings: ConsoleSettings::default(),
+            palette: Palette::default(),
+            bytes_written: 0,
+            github_command_ranges: Vec::new(),
         }
     }
 

@@ -159,8 +159,11 @@ impl From<&Failure> for AttemptFailure {
         let is_runtime =
             |file: &str| file.starts_with("runtime/") || file.contains("/src/runtime/");
         let mut frames = location.full_stack_trace.lines().filter_map(parse_stack_frame);
-        let caller =
-            frames.find(|(file, _)| !is_runtime(file)).filter(|_| is_runtime(&location.file_name));
+        let caller = if is_runtime(&location.file_name) {
+            frames.find(|(file, _)| !is_runtime(file))
+        } else {
+            None
+        };
         Self {
             message: parts
                 .into_iter()

@@ -223,7 +223,9 @@ impl ReportTruncator {
 
     fn end_string(&mut self) {
         let Some(string) = self.string.take() else { return };
-        if let Some((head_end, head_length)) = string.head.filter(|_| string.removed_bytes > 0) {
+        if let Some((head_end, head_length)) = string.head
+            && string.removed_bytes > 0
+        {
             let notice = format!("\\n[multibeam: {} bytes are cut here]\\n", string.removed_bytes);
             self.out.splice(head_end..head_end, notice.bytes());
             let field = self.field_path();

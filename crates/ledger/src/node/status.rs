@@ -60,7 +60,7 @@ impl<L: ReadLog> Node<L> {
         // A change shows only when it is complete.
         let Membership { voters, outgoing, .. } = store.membership();
         let voters = if outgoing.is_empty() { voters } else { outgoing };
-        let progress = |id: NodeId| raft.prs().get(id.0).filter(|_| self.is_leader());
+        let progress = |id: NodeId| if self.is_leader() { raft.prs().get(id.0) } else { None };
         let members = self.members().into_iter().map(|(id, address)| MemberStatus {
             id,
             address,

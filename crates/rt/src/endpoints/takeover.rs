@@ -63,7 +63,11 @@ impl Takeover {
             if calls_without_standby >= servers.max(MIN_CALLS) || Instant::now() >= deadline {
                 return first_refusal.map_or(result, Ok);
             }
-            first_refusal = first_refusal.or(result.ok().filter(|_| calls_without_standby > 0));
+            if first_refusal.is_none() && calls_without_standby > 0 {
+                first_refusal = result.ok();
+            } else {
+                drop(result);
+            }
             if calls % servers == 0 {
                 tokio::time::sleep(ROUND_PAUSE).await;
             }

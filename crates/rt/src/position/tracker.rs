@@ -191,7 +191,8 @@ impl Tracker {
 
     /// Names the ledgers, if the addresses have several.
     fn disagreement(&self) -> Option<String> {
-        describe_different_ledgers(&Vec::from_iter(self.known()))
+        let known: Vec<_> = self.known().collect();
+        describe_different_ledgers(&known)
     }
 
     /// The disagreement, if it leaves open which ledger is meant.

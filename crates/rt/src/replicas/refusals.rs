@@ -43,7 +43,10 @@ impl Refusals {
         if 2 * denials.count() > self.0.len() {
             return Some(Status::permission_denied(self.to_string()));
         }
-        let first = self.errors().next().filter(|_| self.errors().all(is_permanent))?;
+        if !self.errors().all(is_permanent) {
+            return None;
+        }
+        let first = self.errors().next()?;
         Some(Status::new(first.code(), self.to_string()))
     }
 

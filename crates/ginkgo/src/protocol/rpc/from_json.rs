@@ -20,8 +20,11 @@ pub(super) fn write_gob(
     field: &str,
     json: &RawValue,
 ) -> Result<(), RpcError> {
+    if json.get() == "null" {
+        out.uint(0);
+        return Ok(());
+    }
     match id {
-        _ if json.get() == "null" => out.uint(0),
         BOOL => out.uint(parse::<bool>(json)?.into()),
         INT => out.int(parse(json)?),
         UINT => out.uint(parse_unsigned(field, json)?),

@@ -109,7 +109,9 @@ impl<'a> JsonWriter<'a> {
     fn write_list(&mut self, item: TypeId, reader: &mut GobReader<'_>) -> Result<(), RpcError> {
         self.chunk.push(b'[');
         for index in 0..reader.uint()? {
-            self.chunk.extend((index > 0).then_some(b','));
+            if index > 0 {
+                self.chunk.push(b',');
+            }
             self.write_value(item, "", reader)?;
         }
         self.write_raw(b"]")
@@ -184,7 +186,9 @@ impl<'a> JsonWriter<'a> {
     }
 
     fn write_key(&mut self, is_first: bool, name: &[u8]) -> Result<(), RpcError> {
-        self.chunk.extend((!is_first).then_some(b','));
+        if !is_first {
+            self.chunk.push(b',');
+        }
         self.write_string(name)?;
         self.write_raw(b":")
     }

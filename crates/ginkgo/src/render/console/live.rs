@@ -112,12 +112,14 @@ fn succinct_header(suite: &SuiteHeader, palette: Palette) -> String {
     let mut line =
         format!("[{}] {} ", config.random_seed, palette.paint("bold", &suite.suite_description));
     for list in [&suite.suite_labels, &suite.suite_sem_ver_constraints] {
-        line.extend(
-            (!list.is_empty())
-                .then(|| palette.paint("coral", format_args!("[{}]", list.join(", "))) + " "),
-        );
+        if !list.is_empty() {
+            line += &palette.paint("coral", format_args!("[{}]", list.join(", ")));
+            line.push(' ');
+        }
     }
     line += &format!("- {}/{} specs ", stats.specs_that_will_run, stats.total_specs);
-    line.extend((config.parallel_total > 1).then(|| format!("- {} procs ", config.parallel_total)));
+    if config.parallel_total > 1 {
+        line += &format!("- {} procs ", config.parallel_total);
+    }
     line
 }
