@@ -76,9 +76,49 @@ impl RunStatus {
     /// Updates the status with an event.
     pub fn apply(&mut self, event: &Event) {
         let at = event.at;
+        let what = &event.what;
         // Never go back in time: a coordinator that takes over replays earlier end events with their original times.
         self.updated = self.updated.max(at);
-        self.waiting.retain(|wait| match &event.what {
+        self.end_waits(what);
+        match what {
+            EventKind::RunStarted { .. }
+            | EventKind::Queued { .. }
+            | EventKind::Dequeued
+            | EventKind::Cancelling { .. }
+            | EventKind::Warning { .. }
+            | EventKind::VariableRedacted { .. }
+            | EventKind::RunEnded { .. } => self.apply_run_event(what, at),
+            EventKind::WorkerJoined { .. }
+            | EventKind::WorkerLeft { .. }
+            | EventKind::WorkerSilent { .. }
+            | EventKind::WorkerHeard { .. }
+            | EventKind::ClusterReady { .. }
+            | EventKind::ClusterGivenUp { .. } => self.apply_cluster_event(what),
+            EventKind::TargetPrepared { .. }
+            | EventKind::WorkerRefused { .. }
+            | EventKind::WorkerAccepted { .. }
+            | EventKind::TargetCounted { .. }
+            | EventKind::TargetPlanned { .. }
+            | EventKind::Outlook { .. }
+            | EventKind::TargetEnded { .. } => self.apply_target_event(what, at),
+            EventKind::SessionOpened { .. }
+            | EventKind::PhaseBegan { .. }
+            | EventKind::SerialShare { .. }
+            | EventKind::SessionClosed { .. }
+            | EventKind::ProcessEnded { .. }
+            | EventKind::SpecStarted { .. }
+            | EventKind::SpecWaiting(_) => self.apply_session_event(what, at),
+            EventKind::SpecDone { .. }
+            | EventKind::SuiteNodeDone { .. }
+            | EventKind::AttemptSealed { .. }
+            | EventKind::AttemptLost { .. } => self.apply_result_event(what),
+            EventKind::CleanedUp { .. } => {}
+        }
+    }
+
+    /// Removes the waits that an event ends or replaces.
+    fn end_waits(&mut self, event: &EventKind) {
+        self.waiting.retain(|wait| match event {
             EventKind::SpecStarted { process, .. }
             | EventKind::SpecDone { process, .. }
             | EventKind::ProcessEnded { process, .. }
@@ -86,9 +126,11 @@ impl RunStatus {
             EventKind::SessionClosed { session, .. } => wait.process.session != *session,
             _ => true,
         });
-        match &event.what {
-            EventKind::SpecWaiting(wait) if wait.note.is_empty() => {}
-            EventKind::SpecWaiting(wait) => self.waiting.push(wait.clone()),
+    }
+
+    /// Applies an event about the run as a whole.
+    fn apply_run_event(&mut self, event: &EventKind, at: Timestamp) {
+        match event {
             EventKind::RunStarted {
                 run,
                 name,
@@ -129,6 +171,28 @@ impl RunStatus {
                 self.queued = Some(QueueReason { behind: behind.0.clone(), cluster: *cluster });
             }
             EventKind::Dequeued => self.queued = None,
+            EventKind::Cancelling { .. } => {
+                self.cancelling = true;
+                // A queued run may end without ever starting.
+                self.queued = None;
+            }
+            EventKind::Warning { message, worker_wait: None } => {
+                self.warnings.push(message.clone())
+            }
+            EventKind::Warning { worker_wait: Some(wait), .. } => {
+                self.set_worker_wait(wait.clone())
+            }
+            EventKind::VariableRedacted { variable } => {
+                self.redacted_variables.insert(variable.clone());
+            }
+            EventKind::RunEnded { verdict } => self.verdict = Some(*verdict),
+            _ => {}
+        }
+    }
+
+    /// Applies an event about a cluster or its workers.
+    fn apply_cluster_event(&mut self, event: &EventKind) {
+        match event {
             EventKind::WorkerJoined { worker, cluster, slots } => {
                 if let Some(cluster) = self.cluster_mut(*cluster) {
                     cluster.workers.insert(worker.clone(), *slots);
@@ -154,6 +218,28 @@ impl RunStatus {
                     cluster.silent.remove(worker);
                 }
             }
+            EventKind::ClusterReady { cluster, ready, detail } => {
+                if let Some(cluster) = self.cluster_mut(*cluster) {
+                    cluster.unready = !ready;
+                    // When one worker regains access while others still cannot reach the cluster, the event says "not
+                    // ready" without a detail. Keep the previous detail in that case.
+                    if *ready || !detail.is_empty() {
+                        cluster.detail = if *ready { String::new() } else { detail.clone() };
+                    }
+                }
+            }
+            EventKind::ClusterGivenUp { cluster, reason } => {
+                if let Some(cluster) = self.cluster_mut(*cluster) {
+                    cluster.given_up = Some(reason.clone());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Applies an event about a target.
+    fn apply_target_event(&mut self, event: &EventKind, at: Timestamp) {
+        match event {
             EventKind::TargetPrepared {
                 target,
                 selected,
@@ -199,6 +285,27 @@ impl RunStatus {
                     target.outlook = Some(RemainingTimeEstimate { at, left: *left });
                 }
             }
+            EventKind::TargetEnded { target, verdict, cause } => {
+                if let Some(target) = self.target_mut(*target) {
+                    if *verdict <= Verdict::Failed && cause.is_some() {
+                        // The target is complete although specs did not run, which means that the whole suite skipped
+                        // itself. Count the unreported specs as skipped.
+                        let unreported = target.selected.saturating_sub(target.done);
+                        *target.states.entry(SpecState::Skipped).or_default() += unreported;
+                        target.done += unreported;
+                    }
+                    target.verdict = Some(*verdict);
+                    target.cause.clone_from(cause);
+                    target.ended = Some(at);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Applies an event about a session or what its processes run.
+    fn apply_session_event(&mut self, event: &EventKind, at: Timestamp) {
+        match event {
             EventKind::SessionOpened { session, target, cluster, processes } => {
                 self.sessions.insert(
                     *session,
@@ -242,6 +349,15 @@ impl RunStatus {
                     });
                 }
             }
+            EventKind::SpecWaiting(wait) if wait.note.is_empty() => {}
+            EventKind::SpecWaiting(wait) => self.waiting.push(wait.clone()),
+            _ => {}
+        }
+    }
+
+    /// Applies an event about the result of a spec, a suite node, or an attempt.
+    fn apply_result_event(&mut self, event: &EventKind) {
+        match event {
             EventKind::SpecDone {
                 attempt,
                 process,
@@ -260,11 +376,11 @@ impl RunStatus {
                     session.running.retain(|running| running.attempt != *attempt);
                     // Only serial specs run in that phase.
                     serial = session.phase == Phase::Serial;
-                    if let Some(left) = session.serial_left.as_mut().filter(|_| *selected) {
+                    if *selected && let Some(left) = &mut session.serial_left {
                         *left = left.saturating_sub(*expected);
                     }
                 }
-                if let Some(target) = self.open_target_mut(attempt.target).filter(|_| *selected) {
+                if *selected && let Some(target) = self.open_target_mut(attempt.target) {
                     target.done += 1;
                     target.ran += *run_time;
                     target.ran_expected += *expected;
@@ -319,51 +435,7 @@ impl RunStatus {
                     target.discard_lost_attempt(*attempt, *given_up);
                 }
             }
-            EventKind::ClusterReady { cluster, ready, detail } => {
-                if let Some(cluster) = self.cluster_mut(*cluster) {
-                    cluster.unready = !ready;
-                    // When one worker regains access while others still cannot reach the cluster, the event says "not
-                    // ready" without a detail. Keep the previous detail in that case.
-                    if *ready || !detail.is_empty() {
-                        cluster.detail = if *ready { String::new() } else { detail.clone() };
-                    }
-                }
-            }
-            EventKind::ClusterGivenUp { cluster, reason } => {
-                if let Some(cluster) = self.cluster_mut(*cluster) {
-                    cluster.given_up = Some(reason.clone());
-                }
-            }
-            EventKind::Cancelling { .. } => {
-                self.cancelling = true;
-                // A queued run may end without ever starting.
-                self.queued = None;
-            }
-            EventKind::Warning { message, worker_wait: None } => {
-                self.warnings.push(message.clone())
-            }
-            EventKind::Warning { worker_wait: Some(wait), .. } => {
-                self.set_worker_wait(wait.clone())
-            }
-            EventKind::VariableRedacted { variable } => {
-                self.redacted_variables.insert(variable.clone());
-            }
-            EventKind::TargetEnded { target, verdict, cause } => {
-                if let Some(target) = self.target_mut(*target) {
-                    if *verdict <= Verdict::Failed && cause.is_some() {
-                        // The target is complete although specs did not run, which means that the whole suite skipped
-                        // itself. Count the unreported specs as skipped.
-                        let unreported = target.selected.saturating_sub(target.done);
-                        *target.states.entry(SpecState::Skipped).or_default() += unreported;
-                        target.done += unreported;
-                    }
-                    target.verdict = Some(*verdict);
-                    target.cause.clone_from(cause);
-                    target.ended = Some(at);
-                }
-            }
-            EventKind::RunEnded { verdict } => self.verdict = Some(*verdict),
-            EventKind::SuiteNodeDone { .. } | EventKind::CleanedUp { .. } => {}
+            _ => {}
         }
     }
 
