@@ -58,7 +58,9 @@ impl Catalog {
         let release = release.into();
         let mut catalog = Self::new(CatalogOrigin::BuiltIn(release), []);
         for (test, dropped) in built_in::tests_of_release(release) {
-            if let Some(dropped_in) = dropped.filter(|_| release.patch.is_none()) {
+            if release.patch.is_none()
+                && let Some(dropped_in) = dropped
+            {
                 catalog.dropped.insert(test.text.clone(), dropped_in);
             }
             catalog.tests.insert(test.text.clone(), test);

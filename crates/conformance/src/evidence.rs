@@ -121,8 +121,10 @@ impl Evidence {
     /// The required tests according to the suite that ran, if they could be read. A list inside a submission is
     /// ignored, because the submitter could have changed it.
     pub fn parsed_required_tests(&self) -> Option<&Catalog> {
-        let (_, required) =
-            self.required.as_ref().filter(|_| self.kind == EvidenceKind::Results)?;
+        if self.kind != EvidenceKind::Results {
+            return None;
+        }
+        let (_, required) = self.required.as_ref()?;
         required.as_ref().ok()
     }
 

@@ -106,8 +106,10 @@ pub fn verify_with(
 /// The release whose list of required tests the verification needs. `None` if the request supplies an overriding list.
 pub fn release_needing_list(evidence: &Evidence, request: &Request) -> Option<Release> {
     let needs_list = request.catalog.as_ref().is_none_or(Catalog::is_from_binary);
+    if !needs_list {
+        return None;
+    }
     claimed_release(evidence, request)
-        .filter(|_| needs_list)
         .map(|claim| with_patch_release(evidence, request, claim.minor))
 }
 

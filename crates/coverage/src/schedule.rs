@@ -206,8 +206,11 @@ impl AlignedSchedule {
             self.schedule.turns.iter().filter(|execution| {
                 period_contains(shift(execution.period, self.clock_skew), time)
             });
-        let only = possible.next().filter(|_| possible.next().is_none());
-        only.filter(|execution| !self.schedule.with_losses.contains(&execution.process[0]))
+        let only = possible.next()?;
+        if possible.next().is_some() || self.schedule.with_losses.contains(&only.process[0]) {
+            return None;
+        }
+        Some(only)
     }
 }
 

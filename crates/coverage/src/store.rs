@@ -236,8 +236,11 @@ impl Store {
     /// Call this after switching the journal mode. The switch changes [`data_version`], which would make an unused file
     /// look modified. `was_unused` is the state before the switch.
     fn refresh_unused_version(&mut self, was_unused: bool) {
-        let path = self.unused_file.take().filter(|_| was_unused).map(|(path, _)| path);
-        self.unused_file = path.zip(data_version(&self.database).ok());
+        let path = self.unused_file.take().map(|(path, _)| path);
+        let version = data_version(&self.database).ok();
+        if was_unused {
+            self.unused_file = path.zip(version);
+        }
     }
 
     /// Creates or migrates the schema, and adds the built-in data. Returns the [`data_version`] if the store is new.

@@ -50,7 +50,7 @@ pub fn walk_tar(
 pub fn safe_entry_path(name: &str) -> Option<String> {
     let escapes = name.starts_with('/') || name.split(['/', '\\']).any(|part| part == "..");
     let parts = name.split('/').filter(|part| !matches!(*part, "" | "."));
-    (!escapes).then(|| Vec::from_iter(parts).join("/"))
+    (!escapes).then(|| parts.collect::<Vec<_>>().join("/"))
 }
 
 /// Like [`walk_tar`], but seeks past the content that `visit` does not read.
@@ -108,12 +108,16 @@ impl<R: Read> Read for HeaderLimitedReader<'_, R> {
         if position.get() > header_start.get().saturating_add(*max_header) {
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, HeaderTooLarge(*max_header)));
         }
-        self.input.read(buffer).inspect(|count| position.set(position.get() + *count as u64))
+        let count = self.input.read(buffer)?;
+        position.set(position.get() + count as u64);
+        Ok(count)
     }
 }
 
 impl<R: Seek> Seek for HeaderLimitedReader<'_, R> {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        self.input.seek(to).inspect(|position| self.limit.position.set(*position))
+        let position = self.input.seek(to)?;
+        self.limit.position.set(position);
+        Ok(position)
     }
 }

@@ -16,12 +16,10 @@ pub enum ArchiveFormat {
 impl ArchiveFormat {
     /// The format of a file that begins with `head`. A tar file needs its first 263 bytes, and the others need 18.
     pub fn from_head(head: &[u8]) -> Option<Self> {
+        if matches!(head.get(257..263), Some(b"ustar\0" | b"ustar ")) && head[..257].contains(&0) {
+            return Some(Self::Tar);
+        }
         Some(match head {
-            _ if matches!(head.get(257..263), Some(b"ustar\0" | b"ustar "))
-                && head[..257].contains(&0) =>
-            {
-                Self::Tar
-            }
             [0x1f, 0x8b, ..] => Self::Gzip,
             [0x78, 0x01 | 0x9c | 0xda, ..] => Self::Zlib,
             // `x^` can also begin a text.

@@ -23,6 +23,8 @@ pub struct ByteCountingReader<'a, R>(pub R, pub &'a Cell<u64>);
 impl<R: Read> Read for ByteCountingReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let Self(input, total) = self;
-        input.read(buffer).inspect(|count| total.set(total.get() + *count as u64))
+        let count = input.read(buffer)?;
+        total.set(total.get() + count as u64);
+        Ok(count)
     }
 }

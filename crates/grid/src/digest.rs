@@ -194,7 +194,10 @@ fn target_digest(series: &Series<'_>) -> TargetDigest {
         .iter()
         .any(|test| matches!(test.kind, TestClassification::Failing | TestClassification::Old));
     let inconclusive_reason = inconclusive_reason.map(str::to_owned).or_else(|| {
-        let index = unreadable_among_failures(series).filter(|_| !has_failed)?;
+        if has_failed {
+            return None;
+        }
+        let index = unreadable_among_failures(series)?;
         Some(format!("tests fail, and run {}, which may decide how, cannot be read", run_id(index)))
     });
     let before_failures = || {

@@ -78,11 +78,17 @@ impl GateBlocker {
                 "run it again, remove its results, or select the others with --target, --label, or --name",
             ),
             (.., ColumnStatus::Incomplete(reason)) => (reason.clone(), FIX_JOB_HINT),
-            _ if metadata.as_ref()?.scope == MatrixScope::Shard => (
-                format!("run {run} is only one shard"),
-                "add the shards to the history with `multibeam merge`",
-            ),
-            _ => (metadata.as_ref()?.job_failure_reason.clone()?, FIX_JOB_HINT),
+            _ => {
+                let metadata = metadata.as_ref()?;
+                if metadata.scope == MatrixScope::Shard {
+                    (
+                        format!("run {run} is only one shard"),
+                        "add the shards to the history with `multibeam merge`",
+                    )
+                } else {
+                    (metadata.job_failure_reason.clone()?, FIX_JOB_HINT)
+                }
+            }
         };
         Some(Self::unknown(&column.target, message, hint))
     }

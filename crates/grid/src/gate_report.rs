@@ -102,7 +102,8 @@ impl GateReport {
     /// The lines that would accept all failures of the gate as known.
     pub fn known_lines(&self) -> Vec<&str> {
         let lines = self.blockers.iter().flat_map(|blocker| &blocker.known);
-        BTreeSet::from_iter(lines.map(String::as_str)).into_iter().collect()
+        let lines: BTreeSet<_> = lines.map(String::as_str).collect();
+        lines.into_iter().collect()
     }
 
     /// The status of a target, in a word.
@@ -177,7 +178,8 @@ fn find_coverage_gaps(
             notes.notes_per_test(&names.iter().copied().collect(), &identity).into_iter();
         test_notes.map(|(note, _)| note.map(|note| note.reason.clone())).collect()
     };
-    let mut gaps = CoverageGaps::new(&Vec::from_iter(timelines), &grid.rules, &find_notes);
+    let timelines: Vec<_> = timelines.collect();
+    let mut gaps = CoverageGaps::new(&timelines, &grid.rules, &find_notes);
     if let Some(text) = &query.text {
         gaps.retain(|name| matches_query(text, name));
     }
@@ -206,7 +208,7 @@ fn run_coverage<'a>(
         };
         (name(cell.test), outcome)
     });
-    let mut selected = Vec::from_iter(selected);
+    let mut selected: Vec<_> = selected.collect();
     // Only a renamed spec is out of place.
     if !selected.is_sorted_by(|a, b| a.0 < b.0) {
         selected = BTreeMap::from_iter(selected).into_iter().collect();

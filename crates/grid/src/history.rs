@@ -106,7 +106,7 @@ fn deduplicated_columns<'a>(
     results: &'a Results,
     job_times: &JobTimes<'_>,
 ) -> Vec<&'a ColumnResults> {
-    let mut all_runs = Vec::from_iter(results.history());
+    let mut all_runs: Vec<_> = results.history().collect();
     // Among copies of a run, prefer the complete one. Another copy may have been made before the run was resumed.
     all_runs.sort_by_key(|run| {
         Reverse(
@@ -185,12 +185,13 @@ fn run_file_listing(
 impl Results {
     /// For each target, the known failures of its newest run or merge.
     pub fn recorded_known_failures(&self) -> KnownFailureNotes {
-        let newest = deduplicated_columns(self, &JobTimes::new(self))
+        let newest: BTreeMap<_, _> = deduplicated_columns(self, &JobTimes::new(self))
             .into_iter()
             .rev()
-            .map(|run| (&run.column.target, run.metadata.as_ref()));
+            .map(|run| (&run.column.target, run.metadata.as_ref()))
+            .collect();
         let mut notes = KnownFailureNotes::default();
-        for (target, metadata) in BTreeMap::from_iter(newest) {
+        for (target, metadata) in newest {
             let text = metadata.and_then(|metadata| metadata.known_failures_text.as_deref());
             // The run already validated its known-failures file. If the recorded copy is corrupt, no failure counts as
             // known.

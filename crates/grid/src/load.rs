@@ -86,8 +86,9 @@ pub fn load(
                             .extend(updated.results.add_run(run, &location.path.to_string_lossy()));
                     }
                     // A run with warnings is not cached, so that they are reported every time.
-                    fingerprints =
-                        fingerprints.filter(|_| warnings.len() == warning_count && !may_change);
+                    if warnings.len() != warning_count || may_change {
+                        fingerprints = None;
+                    }
                     is_cache_current &= fingerprints.is_none();
                     has_time
                 }
@@ -152,14 +153,17 @@ fn assign_start_times(
     columns: &mut [ColumnResults],
     undated: &BTreeMap<usize, Option<Timestamp>>,
 ) -> Vec<Warning> {
-    let sort_inputs =
-        columns.iter().enumerate().map(|(index, ColumnResults { column, .. })| RunSortInput {
+    let sort_inputs: Vec<_> = columns
+        .iter()
+        .enumerate()
+        .map(|(index, ColumnResults { column, .. })| RunSortInput {
             target: &column.target,
             run: &column.run,
             started: (!undated.contains_key(&index)).then_some(Timestamp(column.started)),
             written: undated.get(&index).copied().flatten(),
-        });
-    let times = order::assign_sort_times(&Vec::from_iter(sort_inputs));
+        })
+        .collect();
+    let times = order::assign_sort_times(&sort_inputs);
     let mut targets: BTreeMap<String, Vec<(bool, &mut ColumnResults)>> = BTreeMap::new();
     for (entry, assigned) in columns.iter_mut().zip(times) {
         entry.column.started = assigned.time.0;

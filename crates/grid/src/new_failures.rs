@@ -84,10 +84,10 @@ pub(crate) fn group_new_failures(
         // Tests with the same message may have been failing for different numbers of runs. A cause keeps them together.
         let mut parts: BTreeMap<_, Vec<FailingSpec>> = BTreeMap::new();
         for spec in &group.specs {
-            match digests(spec).iter().map(|test| test.kind).min() {
-                _ if group.cause.is_some() => parts.entry(None).or_default().push(spec.clone()),
-                None => {}
-                kind => parts.entry(kind).or_default().push(spec.clone()),
+            if group.cause.is_some() {
+                parts.entry(None).or_default().push(spec.clone());
+            } else if let Some(kind) = digests(spec).iter().map(|test| test.kind).min() {
+                parts.entry(Some(kind)).or_default().push(spec.clone());
             }
         }
         for specs in parts.into_values() {
@@ -107,15 +107,13 @@ fn new_group(
 ) -> NewFailureGroup {
     let sentences = describe_explanation(group);
     let streaks: BTreeSet<_> = digests.iter().map(|test| test.failures).collect();
+    let has_one_streak = streaks.len() == 1 && digests.len() >= specs.len();
     NewFailureGroup {
         cause: group.cause.clone(),
         explanation: has_several_targets.then_some(sentences.headline),
         support: has_several_targets.then_some(sentences.support),
         steady: digests.iter().any(|test| test.kind == TestClassification::Failing),
-        failures: streaks
-            .first()
-            .copied()
-            .filter(|_| streaks.len() == 1 && digests.len() >= specs.len()),
+        failures: if has_one_streak { streaks.first().copied() } else { None },
         tests: specs.iter().map(|spec| spec.spec.clone()).collect(),
         targets: group.failing.clone(),
         message: group.message.clone(),

@@ -180,7 +180,10 @@ impl Results {
     pub fn add_run(&mut self, run: Run, location: &str) -> Vec<Warning> {
         // A run of `--repeat` has several results for each test, and says nothing about another run.
         let is_repeat = run.is_rerun && run.rerun_of.is_none();
-        for mut target in run.targets.into_iter().filter(|_| !is_repeat) {
+        if is_repeat {
+            return Vec::new();
+        }
+        for mut target in run.targets {
             let tests = target.tests.iter().filter(|test| test.role != TestRole::Repeat);
             let cells = tests.map(|test| self.cell(test, !target.suites.is_empty())).collect();
             let is_complete = target.is_complete();
@@ -211,8 +214,10 @@ impl Results {
                 rerun_of: run.rerun_of.clone(),
             });
         }
-        let warnings = run.errors.into_iter().map(Warning::Unreadable).chain(run.warnings);
-        warnings.filter(|_| !run.is_rerun).collect()
+        if run.is_rerun {
+            return Vec::new();
+        }
+        run.errors.into_iter().map(Warning::Unreadable).chain(run.warnings).collect()
     }
 
     /// The cell of a test. Only a JSON report of Ginkgo has the source of every spec.

@@ -116,7 +116,8 @@ impl<'a> Series<'a> {
             let (note, fixed_at) = test_notes;
             (row.is_listed, row.fixed_at) = (note.is_some(), fixed_at);
             let newest_failure = row.outcomes().position(|outcome| outcome > CellOutcome::Passed);
-            row.known = note.filter(|_| newest_failure.is_some_and(|run| row.is_excused_at(run)));
+            let is_excused = newest_failure.is_some_and(|run| row.is_excused_at(run));
+            row.known = if is_excused { note } else { None };
         }
         rows.retain(|row| row.is_counted());
         let headers = column_headers(runs, &rows, context);
@@ -219,10 +220,11 @@ fn renumbered_names(runs: &[Vec<&ColumnResults>]) -> BTreeSet<TextId> {
     let cells = || runs.iter().flatten().map(|entry| &entry.cells);
     let shared: BTreeSet<_> =
         cells().flatten().filter(|cell| cell.occurrence > 1).map(|cell| cell.test).collect();
+    if shared.is_empty() {
+        return BTreeSet::new();
+    }
     let mut highest = BTreeMap::new();
-    let groups = cells()
-        .filter(|_| !shared.is_empty())
-        .flat_map(|cells| cells.chunk_by(|a, b| a.test == b.test));
+    let groups = cells().flat_map(|cells| cells.chunk_by(|a, b| a.test == b.test));
     let last = groups.filter_map(<[Cell]>::last).filter(|cell| shared.contains(&cell.test));
     last.filter(|cell| *highest.entry(cell.test).or_insert(cell.occurrence) != cell.occurrence)
         .map(|cell| cell.test)
@@ -234,7 +236,8 @@ fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) ->
     let mut row_indices: Vec<Option<usize>> = vec![None; context.newest_names.len()];
     // Few tests share their name, so only they are looked up in a map.
     let mut namesakes: BTreeMap<(TextId, u32), Option<usize>> = BTreeMap::new();
-    let (mut rows, renumbered): (Vec<Row<'a>>, _) = (Vec::new(), renumbered_names(runs));
+    let mut rows: Vec<Row<'a>> = Vec::new();
+    let renumbered = renumbered_names(runs);
     for (index, run) in runs.iter().enumerate() {
         let cells = run.iter().flat_map(|&entry| {
             let renames = &context.histories[entry.column.target.as_str()].renames;

@@ -69,9 +69,8 @@ impl ClusterBreakdown {
             .map(|(target, results)| {
                 let mut seen = BTreeSet::new();
                 let names = target.clusters.iter().filter(|name| seen.insert(*name));
-                let mut clusters = Vec::from_iter(
-                    names.map(|name| ClusterRow::for_cluster(name, target, results)),
-                );
+                let mut clusters: Vec<_> =
+                    names.map(|name| ClusterRow::for_cluster(name, target, results)).collect();
                 if let Some(unchecked) = unchecked {
                     let name = run.target_round(target).target;
                     share_skips(
@@ -145,12 +144,14 @@ impl ClusterBreakdown {
                 } else {
                     format!("{failed_here} of")
                 };
-                let names =
-                    others().filter(|other| other.executed_count() > 0).map(|other| &other.name);
+                let names: Vec<_> = others()
+                    .filter(|other| other.executed_count() > 0)
+                    .map(|other| &other.name)
+                    .collect();
                 format!(
                     "{part} {total} were on cluster {}; {} passed {} of {}",
                     row.name,
-                    join_with_and(&Vec::from_iter(names)),
+                    join_with_and(&names),
                     ran_elsewhere - failed_elsewhere,
                     count(ran_elsewhere as usize, "spec")
                 )

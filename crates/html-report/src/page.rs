@@ -170,7 +170,7 @@ fn used_clusters(run: &ReportInput) -> Vec<String> {
             clusters.extend(target.clusters.iter().cloned());
         }
     }
-    Vec::from_iter(clusters)
+    clusters.into_iter().collect()
 }
 
 fn introduction(run: &ReportInput, summary: &Summary<'_>) -> Markup {

@@ -130,20 +130,20 @@ pub(crate) fn session_timelines<'a>(
             ran.iter().collect(),
             &attempts,
         ));
-    }
-
-    for session_json in target.sessions.iter().filter(|_| report_count > 0) {
-        let executions =
-            ran.iter().filter(|ran| ran.session == Some(session_json.session)).collect();
-        let prefix = format!("s{}p", session_json.session);
-        let lost = target.lost_attempts.iter().filter(|lost| lost.process.starts_with(&prefix));
-        let lost: Vec<&LostAttemptJson> = lost.collect();
-        sessions.push(build_session(
-            session_json.cluster.clone(),
-            session_json.lost == Some(true),
-            executions,
-            &lost,
-        ));
+    } else {
+        for session_json in &target.sessions {
+            let executions =
+                ran.iter().filter(|ran| ran.session == Some(session_json.session)).collect();
+            let prefix = format!("s{}p", session_json.session);
+            let lost = target.lost_attempts.iter().filter(|lost| lost.process.starts_with(&prefix));
+            let lost: Vec<&LostAttemptJson> = lost.collect();
+            sessions.push(build_session(
+                session_json.cluster.clone(),
+                session_json.lost == Some(true),
+                executions,
+                &lost,
+            ));
+        }
     }
     sessions.retain(|session| !session.lanes.is_empty());
     sessions.sort_by(|a, b| (&a.cluster, a.from).cmp(&(&b.cluster, b.from)));

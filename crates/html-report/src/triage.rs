@@ -15,7 +15,7 @@ pub fn triage_document(summary: &Summary<'_>) -> Document {
             row.finding.clone(),
         )),
         text: row.subject.clone(),
-        notes: Vec::from_iter((!row.reason.is_empty()).then(|| row.reason.to_owned())),
+        notes: if row.reason.is_empty() { Vec::new() } else { vec![row.reason.to_owned()] },
         link: None,
     };
     let sections =
@@ -28,14 +28,14 @@ pub fn triage_document(summary: &Summary<'_>) -> Document {
                     )
                 })
             });
-            let rounds = Some(String::from_iter(rounds)).filter(|rounds| !rounds.is_empty());
+            let rounds: String = rounds.collect();
             let mut blocks = vec![Block::List(section.rows.iter().map(item).collect())];
-            blocks.extend(rounds.map(|rounds| {
-                Block::Details(
+            if !rounds.is_empty() {
+                blocks.push(Block::Details(
                     "Failed rounds, with the place of their log and evidence".to_owned(),
                     rounds,
-                )
-            }));
+                ));
+            }
             blocks.extend(section.remarks.iter().map(|remark| Block::note(Role::Warn, remark)));
             Block::Section("", section.title, blocks)
         });

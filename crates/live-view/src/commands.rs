@@ -34,7 +34,8 @@ pub(crate) fn for_one(commands: &Commands, spec: &str, failed: &[&str]) -> Block
 /// `[tags]`. If no such words are unique, returns the full name, which `--spec` matches exactly.
 fn spec_selector<'a>(spec: &'a str, failed: &[&str]) -> &'a str {
     let mut untagged = spec;
-    while let Some((before, _tag)) = untagged.rsplit_once(" [").filter(|_| untagged.ends_with(']'))
+    while untagged.ends_with(']')
+        && let Some((before, _tag)) = untagged.rsplit_once(" [")
     {
         untagged = before;
     }

@@ -95,7 +95,10 @@ fn lower_bound(status: &RunStatus, index: usize, now: Timestamp) -> Option<Durat
     let target = &status.targets[index];
     let running: usize = sessions(status, index).map(|session| session.running.len()).sum();
     let has_waiting = running + (target.done as usize) < target.selected as usize;
-    let outlook = target.outlook.filter(|_| has_waiting && target.has_enough_samples())?;
+    let outlook = target.outlook?;
+    if !has_waiting || !target.has_enough_samples() {
+        return None;
+    }
     Some(outlook.left.mul_f64(RANGE_FACTORS[0]).saturating_sub(elapsed_between(outlook.at, now)))
 }
 

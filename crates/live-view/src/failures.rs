@@ -168,9 +168,8 @@ impl<'a> Failures<'a> {
     pub fn blocks(&self) -> Vec<Block> {
         let groups = self.groups();
         let interrupted = self.summary.counts().interrupted as usize;
-        let failed = Vec::from_iter(
-            rerunnable(self.results).map(|test| test.name.as_str()).collect::<BTreeSet<_>>(),
-        );
+        let failed: BTreeSet<_> = rerunnable(self.results).map(|test| test.name.as_str()).collect();
+        let failed: Vec<_> = failed.into_iter().collect();
         let cards = groups.iter().map(|group| self.card(group, &failed));
         let mut blocks = vec![Block::Section(
             "failures",
@@ -189,10 +188,10 @@ impl<'a> Failures<'a> {
             .results
             .flakes()
             .map(|(target, test)| {
-                let mut notes = Vec::from_iter(
-                    self.has_several_targets()
-                        .then(|| format!("in {}", self.results.targets[target].name)),
-                );
+                let mut notes = Vec::new();
+                if self.has_several_targets() {
+                    notes.push(format!("in {}", self.results.targets[target].name));
+                }
                 notes.extend(test.attempts.iter().flat_map(attempt_notes));
                 Item {
                     label: Some((State::Flaky, "flaky".to_owned())),
@@ -204,7 +203,9 @@ impl<'a> Failures<'a> {
             .collect();
         let title = format!("{} passed after a failed attempt", count(flakes.len(), "spec"));
         blocks.push(Block::Section("flakes", title, vec![Block::List(flakes)]));
-        if let Some(commands) = self.commands.filter(|_| !failed.is_empty()) {
+        if let Some(commands) = self.commands
+            && !failed.is_empty()
+        {
             blocks.push(Block::Section("next", "next steps".to_owned(), for_all(commands)));
         }
         blocks
@@ -258,11 +259,11 @@ impl<'a> Failures<'a> {
 
     /// `failed` has the names of all specs that can be run again.
     fn card(&self, group: &FailureGroup<'_>, failed: &[&str]) -> Card {
-        let tests = Vec::from_iter(group.by_test());
+        let tests: Vec<_> = group.by_test().collect();
         let first = &group.failures[0];
         let specs = count(tests.len(), "spec");
         let outcome = &first.attempt.outcome;
-        let mut blocks = Vec::from_iter(group.cause.as_ref().map(cause_facts));
+        let mut blocks: Vec<_> = group.cause.iter().map(cause_facts).collect();
         let heading = match (&group.cause, &tests[..]) {
             (Some(cause), _) => {
                 Phrase::words("cause: ").quote(cause.headline()).and(format!(" ({specs})"))
@@ -290,15 +291,12 @@ impl<'a> Failures<'a> {
         }
         blocks.extend(self.details(first, tests.len() == 1));
         // A single failure needs no command of its own, because the command that reruns all failures follows below.
-        if let Some(commands) = self
-            .commands
-            .filter(|_| tests.len() == 1 && (2..=MAX_RERUN_COMMANDS).contains(&failed.len()))
+        if let Some(commands) = self.commands
+            && tests.len() == 1
+            && (2..=MAX_RERUN_COMMANDS).contains(&failed.len())
+            && failed.contains(&&*first.test.name)
         {
-            blocks.extend(
-                failed
-                    .contains(&&*first.test.name)
-                    .then(|| for_one(commands, &first.test.name, failed)),
-            );
+            blocks.push(for_one(commands, &first.test.name, failed));
         }
         if self.has_plain_commands {
             blocks.extend(self.plain_commands(&tests));
@@ -311,9 +309,11 @@ impl<'a> Failures<'a> {
     /// A test in a group of several.
     fn item(&self, failures: &[Failure<'_>], group: &FailureGroup<'_>) -> Item {
         let Failure { target, test, attempt } = failures[0];
-        let mut notes = Vec::from_iter(
-            Some(self.whereabouts(failures).join(", ")).filter(|text| !text.is_empty()),
-        );
+        let mut notes = Vec::new();
+        let whereabouts = self.whereabouts(failures).join(", ");
+        if !whereabouts.is_empty() {
+            notes.push(whereabouts);
+        }
         let is_example = std::ptr::eq(attempt, group.failures[0].attempt);
         if group.likeness == Likeness::Different && group.cause.is_some() && !is_example {
             notes.push(headline(&attempt.message()));
@@ -333,15 +333,19 @@ impl<'a> Failures<'a> {
             .filter(|target| target.test(test.id()).is_some_and(Test::has_failed))
             .count();
         let counts = self.summary.counts();
-        let in_targets = self.has_several_targets().then(|| match names.len() {
-            _ if attempt.outcome == Outcome::Interrupted => format!("in {}", names.join(", ")),
-            number if number == targets.len() => format!("fails in all {number} targets"),
-            1 if failing <= 1 && counts.finished() == counts.selected() => {
-                format!("fails only in {}", names[0])
+        let in_targets = self.has_several_targets().then(|| {
+            if attempt.outcome == Outcome::Interrupted {
+                return format!("in {}", names.join(", "));
             }
-            1 => format!("fails in {}", names[0]),
-            number => {
-                format!("fails in {number} of {} targets: {}", targets.len(), names.join(", "))
+            match names.len() {
+                number if number == targets.len() => format!("fails in all {number} targets"),
+                1 if failing <= 1 && counts.finished() == counts.selected() => {
+                    format!("fails only in {}", names[0])
+                }
+                1 => format!("fails in {}", names[0]),
+                number => {
+                    format!("fails in {number} of {} targets: {}", targets.len(), names.join(", "))
+                }
             }
         });
         let attempts = failures
@@ -356,9 +360,9 @@ impl<'a> Failures<'a> {
                     .collect::<Vec<_>>(),
                 _ => vec![failure.attempt],
             });
-        let clusters = Vec::from_iter(
-            attempts.filter_map(|attempt| attempt.cluster.as_deref()).collect::<BTreeSet<_>>(),
-        );
+        let clusters: BTreeSet<_> =
+            attempts.filter_map(|attempt| attempt.cluster.as_deref()).collect();
+        let clusters: Vec<_> = clusters.into_iter().collect();
         in_targets
             .into_iter()
             .chain((!clusters.is_empty()).then(|| format!("on cluster {}", clusters.join(", "))))
@@ -370,15 +374,13 @@ impl<'a> Failures<'a> {
         let Failure { target, test, attempt } = *failure;
         let mut blocks = Vec::new();
         for (index, failure) in attempt.failures.iter().enumerate() {
-            blocks
-                .extend((index > 0).then(|| {
-                    Block::Paragraph(Role::Plain, Phrase::words("then it failed again:"))
-                }));
-            let output = attempt
-                .text
-                .as_ref()
-                .filter(|_| test.is_suite_process())
-                .map_or("", |text| &text.printed);
+            if index > 0 {
+                blocks.push(Block::Paragraph(Role::Plain, Phrase::words("then it failed again:")));
+            }
+            let output: &str = match &attempt.text {
+                Some(text) if test.is_suite_process() => &text.printed,
+                _ => "",
+            };
             blocks.push(Block::Message(FailedProcess::message(&failure.message, output)));
             if !failure.location.is_empty() {
                 blocks.push(Block::Paragraph(
@@ -387,12 +389,12 @@ impl<'a> Failures<'a> {
                         .quote(failure.place()),
                 ));
             }
-            blocks.extend(
-                (is_alone
-                    && attempt.outcome != Outcome::Interrupted
-                    && !failure.stack.trim().is_empty())
-                .then(|| Block::Details("Stack".to_owned(), failure.stack.clone())),
-            );
+            if is_alone
+                && attempt.outcome != Outcome::Interrupted
+                && !failure.stack.trim().is_empty()
+            {
+                blocks.push(Block::Details("Stack".to_owned(), failure.stack.clone()));
+            }
         }
         let seen = self.results.targets[target].evidence.abnormalities(&test.name, attempt);
         blocks.extend(seen.into_iter().map(|line| {
@@ -401,7 +403,9 @@ impl<'a> Failures<'a> {
         if !is_alone {
             return blocks;
         }
-        if let Some(step) = describe_failed_step(attempt).filter(|_| attempt.cause.is_none()) {
+        if attempt.cause.is_none()
+            && let Some(step) = describe_failed_step(attempt)
+        {
             let prefix =
                 if attempt.outcome.label() == "interrupted" { "" } else { "cause unknown; " };
             blocks.push(Block::Paragraph(
@@ -411,10 +415,9 @@ impl<'a> Failures<'a> {
         }
         let entries: Vec<_> =
             attempt.text.iter().flat_map(|text| &text.entries).map(ToString::to_string).collect();
-        blocks.extend(
-            (!entries.is_empty())
-                .then(|| Block::Details("Report entries".to_owned(), entries.join("\n"))),
-        );
+        if !entries.is_empty() {
+            blocks.push(Block::Details("Report entries".to_owned(), entries.join("\n")));
+        }
         if test.role != TestRole::Test
             && !test.is_suite_process()
             && let Some(text) = &attempt.text

@@ -85,8 +85,9 @@ pub fn job_annotations(summary: &Summary<'_>, report: &HtmlReport) -> String {
     let causes = groups.iter().filter_map(|group| {
         let cause = group.cause.as_ref()?;
         let title = format!("{} ({})", cause.headline(), count(group.by_test().count(), "spec"));
-        let lines = cause.proof.iter().chain([&cause.advice]).map(|line| escape_and_fit(line));
-        Some((escape_and_fit(&title), Vec::from_iter(lines).join("\n")))
+        let lines: Vec<_> =
+            cause.proof.iter().chain([&cause.advice]).map(|line| escape_and_fit(line)).collect();
+        Some((escape_and_fit(&title), lines.join("\n")))
     });
     let mut failing: Vec<_> = groups.iter().flat_map(FailureGroup::by_test).collect();
     failing.sort_by_key(|failures| known_failures().any(|note| note.spec == failures[0].test.name));
@@ -109,9 +110,9 @@ pub fn job_annotations(summary: &Summary<'_>, report: &HtmlReport) -> String {
     if annotations.is_empty() && summary.verdict != Some(Verdict::Passed) {
         let record = summary.record.as_ref();
         let have_tests_passed = record.is_some_and(|run| run.verdict == Some(Verdict::Passed));
-        let reasons = match conclusion.filter(|_| have_tests_passed) {
-            Some(conclusion) => conclusion.reasons(),
-            None => record
+        let reasons = match conclusion {
+            Some(conclusion) if have_tests_passed => conclusion.reasons(),
+            _ => record
                 .iter()
                 .flat_map(|run| &run.not_certifiable)
                 .map(ToString::to_string)

@@ -161,12 +161,10 @@ pub fn problem_lines(status: &RunStatus, now: Timestamp) -> Vec<Line> {
             (Some(reason), _) => format!("given up: {reason}"),
             (None, true) if cluster.detail.is_empty() => "is unavailable".to_owned(),
             (None, true) => format!("is unavailable: {}", cluster.detail),
-            (None, false) => {
-                match unresponsive_workers(cluster, now).filter(|_| status.verdict.is_none()) {
-                    Some((_, text)) => text,
-                    None => continue,
-                }
-            }
+            (None, false) => match unresponsive_workers(cluster, now) {
+                Some((_, text)) if status.verdict.is_none() => text,
+                _ => continue,
+            },
         };
         lines.push(
             Line::styled(Role::Warn, &format!("! {} ", cluster.name)).with(Role::Plain, &text),

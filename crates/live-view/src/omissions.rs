@@ -46,7 +46,9 @@ pub(super) fn lines(report: &HtmlReport) -> Vec<Line> {
             lines.push(Line::styled(Role::Dim, &format!("  … and {more}, in the HTML report")));
         }
     }
-    lines.extend((!unmatched.is_empty()).then(Line::new));
+    if !unmatched.is_empty() {
+        lines.push(Line::new());
+    }
     for (sentence, targets) in unmatched {
         let scope = if targets.len() < report.results.targets.len() {
             format!(" in {}", join_with_and(&targets))

@@ -40,8 +40,10 @@ pub fn render_summary(
         };
         target.describe_concentrated_failures().into_iter().map(line)
     });
-    let mut lines = Vec::from_iter(findings);
-    lines.extend((!lines.is_empty()).then(Line::new));
+    let mut lines: Vec<_> = findings.collect();
+    if !lines.is_empty() {
+        lines.push(Line::new());
+    }
     lines.extend(targets_table(summary));
     lines.extend(estimate_lines(summary));
     lines.extend(paragraph(ClusterBreakdown::table(&report.by_cluster).terminal()));
@@ -116,8 +118,9 @@ const OUTSIDE_OF_SPECS: &str = "failed outside specs";
 pub(super) fn targets_table(summary: &Summary<'_>) -> Vec<Line> {
     let targets = &summary.targets;
     let mut count_columns = summary.counts().columns();
-    count_columns
-        .extend(targets.iter().any(|target| target.lost_attempts > 0).then_some(LOST_ATTEMPTS));
+    if targets.iter().any(|target| target.lost_attempts > 0) {
+        count_columns.push(LOST_ATTEMPTS);
+    }
     if targets.iter().any(|target| target.failures_outside_of_specs() > 0) {
         count_columns.push(OUTSIDE_OF_SPECS);
     }
@@ -138,12 +141,11 @@ pub(super) fn targets_table(summary: &Summary<'_>) -> Vec<Line> {
                 _ => target.counts.count_for_column(title) as usize,
             };
             let role = match title {
-                _ if number == 0 => Role::Dim,
                 "failed" | "lost" | OUTSIDE_OF_SPECS => Role::Bad,
                 "interrupted" | "not run" | LOST_ATTEMPTS => Role::Warn,
                 _ => Role::Plain,
             };
-            row.push((role, number.to_string()));
+            row.push((if number == 0 { Role::Dim } else { role }, number.to_string()));
         }
         row.push((Role::Plain, target.elapsed.map_or_else(|| "–".to_owned(), short_duration)));
         table.row(row.iter().map(|(_, cell)| cell));

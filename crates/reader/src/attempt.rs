@@ -45,8 +45,16 @@ pub struct Span {
 impl Attempt {
     /// An attempt of which only the outcome and the failures are known.
     pub fn new(outcome: Outcome, failures: Vec<AttemptFailure>) -> Self {
-        let (cluster, session, span, failed_at, cause, text) = Default::default();
-        Self { outcome, cluster, session, span, failures, failed_at, cause, text }
+        Self {
+            outcome,
+            cluster: None,
+            session: None,
+            span: None,
+            failures,
+            failed_at: None,
+            cause: None,
+            text: None,
+        }
     }
 
     /// The messages of all its failures.

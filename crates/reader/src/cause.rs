@@ -53,7 +53,7 @@ pub(crate) fn diagnose(target: &mut TargetRun) {
             let (cause, attempts) = causes
                 .entry(key)
                 .or_insert((Cause { title, advice, ..Cause::default() }, Vec::new()));
-            let proof = Vec::from_iter((!proof.is_empty()).then_some(proof));
+            let proof = if proof.is_empty() { Vec::new() } else { vec![proof] };
             merge(cause, &Cause { proof, nodes, is_probed, ..Cause::default() });
             attempts.push(attempt);
         }
@@ -80,12 +80,10 @@ fn explain(
     let failure =
         ReportedFailure { message, log, at: Timestamp(attempt.failed_at.unwrap_or_default()) };
     let events = attempt.text.iter().flat_map(|text| &text.events);
-    let events = events.map(|Event { object, reason, message, .. }| PrintedEvent {
-        object,
-        reason,
-        message,
-    });
-    let cause = explain_failure(name, failure, &Vec::from_iter(events), observed, is_kubernetes)?;
+    let events: Vec<_> = events
+        .map(|Event { object, reason, message, .. }| PrintedEvent { object, reason, message })
+        .collect();
+    let cause = explain_failure(name, failure, &events, observed, is_kubernetes)?;
     // A timeout has a cause only if the cluster shows what the spec was waiting for.
     (kind == FailureKind::Failed || !cause.proof.is_empty()).then_some(cause)
 }
@@ -106,11 +104,15 @@ pub(crate) fn add_recorded(run: &mut Run, recorded: &[RecordedCause]) {
 
     for RecordedCause { cause, specs, targets } in recorded {
         let cause = Arc::new(cause.clone());
-        let anywhere = specs.iter().filter(|_| targets.is_empty()).map(|spec| (None, spec));
-        let by_target = targets
-            .iter()
-            .flat_map(|(target, specs)| specs.iter().map(move |spec| (Some(target), spec)));
-        for (target, spec) in anywhere.chain(by_target) {
+        let affected: Vec<_> = if targets.is_empty() {
+            specs.iter().map(|spec| (None, spec)).collect()
+        } else {
+            targets
+                .iter()
+                .flat_map(|(target, specs)| specs.iter().map(move |spec| (Some(target), spec)))
+                .collect()
+        };
+        for (target, spec) in affected {
             let failed = failures.get_mut(spec.as_str()).into_iter().flatten();
             let mut failed: Vec<_> =
                 failed.filter(|(name, _)| target.is_none_or(|target| target == name)).collect();

@@ -61,15 +61,13 @@ impl Checksums {
     pub fn check(&self, is_selected: impl Fn(&str) -> bool) -> Result<(), ReadError> {
         for name in self.files.keys().filter(|name| is_selected(name)) {
             let path = self.run_dir.join(name);
-            match fs::metadata(&path) {
-                Ok(file) if file.is_file() => {
-                    let content = File::open(&path).map_err(ReadError::io(&path))?;
-                    self.compare(name, content.take(file.len()))?;
-                }
-                _ if is_essential_file(name) => {
-                    return Err(ReadError::file(&path, FileError::Missing));
-                }
-                _ => {}
+            if let Ok(file) = fs::metadata(&path)
+                && file.is_file()
+            {
+                let content = File::open(&path).map_err(ReadError::io(&path))?;
+                self.compare(name, content.take(file.len()))?;
+            } else if is_essential_file(name) {
+                return Err(ReadError::file(&path, FileError::Missing));
             }
         }
         Ok(())

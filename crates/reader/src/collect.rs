@@ -76,17 +76,16 @@ struct DirectoryResults {
 
 impl<'a, 'o> ResultCollector<'a, 'o> {
     pub(crate) fn new(root: &'a Path, observer: Option<SpecObserver<'o>>) -> Self {
-        let (directories, warnings) = Default::default();
         Self {
             root,
             observer,
             is_one_target: false,
-            directories,
+            directories: BTreeMap::new(),
             case_count_and_bytes: (0, 0),
             roster_bytes: 0,
             unpacked: Vec::new(),
             nested_archives: 0,
-            warnings,
+            warnings: Vec::new(),
         }
     }
 
@@ -304,10 +303,14 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
             };
             let description = results.suites.first().map(|suite| suite.suite_description.clone());
             let description = description.filter(|text| !text.is_empty() && self.root.is_file());
-            let name = match target.filter(|_| target_count <= 1) {
-                Some(target) => target.to_owned(),
-                None if target_dir.is_empty() => description.unwrap_or_else(|| run.id.clone()),
-                None => target_dir.clone(),
+            let name = if let Some(target) = target
+                && target_count <= 1
+            {
+                target.to_owned()
+            } else if target_dir.is_empty() {
+                description.unwrap_or_else(|| run.id.clone())
+            } else {
+                target_dir.clone()
             };
             let mut target = TargetRun { name, directories, ..TargetRun::default() };
             if has_unsupported_format {
@@ -341,12 +344,13 @@ fn group_by_target(
                 |error| !matches!(error, ReadError::File { path, .. } if path.ends_with(JUNIT)),
             );
         }
-        let key = match builds.iter().find(|build| Path::new(&path).starts_with(build)) {
-            _ if is_one_target => String::new(),
-            Some(build) => build.clone(),
-            None => {
-                path.split('/').filter(|part| !is_generic_dir(part)).collect::<Vec<_>>().join("/")
-            }
+        let key = if is_one_target {
+            String::new()
+        } else if let Some(build) = builds.iter().find(|build| Path::new(&path).starts_with(build))
+        {
+            build.clone()
+        } else {
+            path.split('/').filter(|part| !is_generic_dir(part)).collect::<Vec<_>>().join("/")
         };
         let (paths, group) = groups.entry(key).or_default();
         paths.push(path);

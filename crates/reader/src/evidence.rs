@@ -76,7 +76,8 @@ impl TargetEvidence {
         let mut evidence =
             Self { lost_files: read_lost_worker_files(target_dir), ..Self::default() };
         let mut remaining_bytes = MAX_TOTAL_BYTES;
-        for shard in BTreeSet::from_iter(shards.map(Some).chain([None])) {
+        let shards: BTreeSet<_> = shards.map(Some).chain([None]).collect();
+        for shard in shards {
             let root = target_dir.join(shard.as_deref().unwrap_or_default()).join(EVIDENCE_DIR);
             let entries =
                 walk(&root).into_iter().flatten().filter(|entry| entry.file_type().is_file());
@@ -89,8 +90,8 @@ impl TargetEvidence {
                 match Evidence::read(&bytes) {
                     Ok(mut file) => {
                         file.cluster.extend(shard.as_ref().map(|shard| format!("-{shard}")));
-                        if let Some(spec) =
-                            file.spec.as_mut().filter(|_| evidence.lost_files.is_some())
+                        if evidence.lost_files.is_some()
+                            && let Some(spec) = file.spec.as_mut()
                         {
                             mark_missing(spec, directory);
                         }
@@ -159,8 +160,10 @@ impl TargetEvidence {
 
     /// What was abnormal during a failure that has no cause.
     pub fn abnormalities(&self, name: &str, attempt: &Attempt) -> Vec<String> {
-        let observed = self.observations(name, attempt).filter(|_| attempt.cause.is_none());
-        let seen = attempt.failed_at.zip(observed);
+        if attempt.cause.is_some() {
+            return Vec::new();
+        }
+        let seen = attempt.failed_at.zip(self.observations(name, attempt));
         seen.map(|(at, observed)| list_abnormalities(Timestamp(at), observed)).unwrap_or_default()
     }
 

@@ -163,8 +163,10 @@ impl ExportRecord {
             .recorded
             .clone()
             .map(|recorded| TargetRunMetadata { inexcusable_tests: inexcusable, ..recorded });
+        if self.is_running {
+            return ReportedRunStatus::Running;
+        }
         match &self.incomplete {
-            _ if self.is_running => ReportedRunStatus::Running,
             Some(reason) => {
                 ReportedRunStatus::Incomplete(IncompleteReason::NotAllRan(reason.clone()))
             }

@@ -119,43 +119,48 @@ fn detect_format(name: &str, expects_results: bool, head: &str) -> Format {
     let is_cucumber = head.starts_with('[')
         && ["\"elements\":", "\"keyword\":", "\"steps\":"].iter().all(|key| head.contains(key));
     match name {
-        "started.json" => Format::ProwStarted,
-        "finished.json" => Format::ProwFinished,
-        crate::exported::FILE_NAME => Format::Export,
-        _ if name.ends_with(".trx") => Format::Unsupported("TRX".to_owned()),
-        _ if name.ends_with(".tap") => Format::Unsupported("TAP".to_owned()),
-
-        _ if name.ends_with(".xml") || expects_results && head.starts_with('<') => {
-            match root_element(head) {
-                Some("testsuites" | "testsuite") => Format::Junit,
-                _ if expects_results => Format::Junit,
-                Some(root) if has_other_results(root, head) => {
-                    Format::Unsupported(format!("<{root}>"))
-                }
-                None if ["junit", "test", "result", "report"]
-                    .iter()
-                    .any(|word| name.contains(word)) =>
-                {
-                    Format::Junit
-                }
-                _ => Format::Unrelated,
+        "started.json" => return Format::ProwStarted,
+        "finished.json" => return Format::ProwFinished,
+        crate::exported::FILE_NAME => return Format::Export,
+        _ => {}
+    }
+    if name.ends_with(".trx") {
+        Format::Unsupported("TRX".to_owned())
+    } else if name.ends_with(".tap") {
+        Format::Unsupported("TAP".to_owned())
+    } else if name.ends_with(".xml") || expects_results && head.starts_with('<') {
+        if expects_results {
+            return Format::Junit;
+        }
+        match root_element(head) {
+            Some("testsuites" | "testsuite") => Format::Junit,
+            Some(root) if has_other_results(root, head) => Format::Unsupported(format!("<{root}>")),
+            None if ["junit", "test", "result", "report"]
+                .iter()
+                .any(|word| name.contains(word)) =>
+            {
+                Format::Junit
             }
+            _ => Format::Unrelated,
         }
-        _ if is_report => Format::Ginkgo,
-        _ if head.lines().any(is_event) => Format::Go,
-        E2E_LOG => Format::Log,
-        _ if name.ends_with(".json") && is_cucumber => Format::Unsupported("Cucumber".to_owned()),
-        _ if name.ends_with(".json")
-            && let Some(tool) = counts::detect(head) =>
-        {
-            Format::Counts(tool)
-        }
-        _ if name.ends_with(".json") && expects_results
-            || name == REPORT_JSON && matches!(head.trim_end(), "" | "[" | "[{") =>
-        {
-            Format::Ginkgo
-        }
-        _ => Format::Unrelated,
+    } else if is_report {
+        Format::Ginkgo
+    } else if head.lines().any(is_event) {
+        Format::Go
+    } else if name == E2E_LOG {
+        Format::Log
+    } else if name.ends_with(".json") && is_cucumber {
+        Format::Unsupported("Cucumber".to_owned())
+    } else if name.ends_with(".json")
+        && let Some(tool) = counts::detect(head)
+    {
+        Format::Counts(tool)
+    } else if name.ends_with(".json") && expects_results
+        || name == REPORT_JSON && matches!(head.trim_end(), "" | "[" | "[{")
+    {
+        Format::Ginkgo
+    } else {
+        Format::Unrelated
     }
 }
 

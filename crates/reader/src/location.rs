@@ -129,8 +129,13 @@ pub(crate) fn sanitize_times(mut run: Run, path: &Path, now: Timestamp) -> Run {
 impl RunLocation {
     /// The location of the Multibeam run in this directory.
     pub fn of_own_run(path: PathBuf) -> Self {
-        let (run, target, files) = Default::default();
-        Self { path, kind: RunLocationKind::Own, run, target, files }
+        Self {
+            path,
+            kind: RunLocationKind::Own,
+            run: String::new(),
+            target: String::new(),
+            files: Vec::new(),
+        }
     }
 
     /// Reads the run. Times far after `now` are ignored.
@@ -191,8 +196,8 @@ impl RunLocation {
     /// The modification time, capped at `now`. A run that only has a log so far uses the log's time, so it counts as
     /// active while the log grows.
     pub fn modified_at(&self, now: Timestamp) -> Option<Timestamp> {
-        let log =
-            self.files.first().filter(|_| self.files.iter().all(|file| file.ends_with(E2E_LOG)));
+        let has_only_logs = self.files.iter().all(|file| file.ends_with(E2E_LOG));
+        let log = if has_only_logs { self.files.first() } else { None };
         modification_time(log.unwrap_or(&self.path)).map(|time| Timestamp(time.0.min(now.0)))
     }
 

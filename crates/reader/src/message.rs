@@ -126,17 +126,18 @@ impl Likeness {
         let varies =
             |index: usize| numbers.iter().any(|other| other.get(index) != numbers[0].get(index));
         let varying: Vec<_> = (0..numbers[0].len()).filter(|index| varies(*index)).collect();
+        if varying.is_empty() {
+            return Self::Similar { values: Vec::new() };
+        }
         let mut values: BTreeMap<String, usize> = BTreeMap::new();
-        for (numbers, times) in
-            numbers.iter().zip(distinct.values()).filter(|_| !varying.is_empty())
-        {
+        for (numbers, times) in numbers.iter().zip(distinct.values()) {
             let value: Vec<_> =
                 varying.iter().filter_map(|index| numbers.get(*index).copied()).collect();
             *values
                 .entry(shorten(&value.join(" / "), MAX_VALUE_CHARS).into_owned())
                 .or_default() += times;
         }
-        let mut values = Vec::from_iter(values);
+        let mut values: Vec<_> = values.into_iter().collect();
         values.sort_by_key(|(value, times)| (Reverse(*times), value.len()));
         Self::Similar { values }
     }
@@ -159,11 +160,8 @@ impl fmt::Display for Likeness {
         });
         let more =
             (values.len() > MAX_VALUES).then(|| format!("{} more", values.len() - MAX_VALUES));
-        write!(
-            f,
-            "similar messages, with the values {}",
-            join_with_and(&Vec::from_iter(shown.chain(more)))
-        )
+        let listed: Vec<_> = shown.chain(more).collect();
+        write!(f, "similar messages, with the values {}", join_with_and(&listed))
     }
 }
 

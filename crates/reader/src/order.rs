@@ -89,19 +89,22 @@ pub fn sort_key(time: i64, run: &str) -> impl Ord + '_ {
 fn numbers(run: &str) -> Vec<u64> {
     let number = |word: &str| word.trim_start_matches(char::is_alphabetic).parse().ok();
     let words = run.split(|c: char| c == 'T' || !c.is_alphanumeric());
-    let words = words.map(|word| number(word).filter(|_| !is_commit(word)));
+    let words = words.map(|word| if is_commit(word) { None } else { number(word) });
     words.skip_while(Option::is_none).map_while(|number| number).collect()
 }
 
 /// Gives the runs that lack a start time their [sort time](assign_sort_times).
 pub fn assign_start_times(runs: &mut [Run]) {
-    let inputs = runs.iter().map(|run| RunSortInput {
-        target: "",
-        run: &run.name,
-        started: run.started,
-        written: run.written,
-    });
-    let times = assign_sort_times(&Vec::from_iter(inputs));
+    let inputs: Vec<_> = runs
+        .iter()
+        .map(|run| RunSortInput {
+            target: "",
+            run: &run.name,
+            started: run.started,
+            written: run.written,
+        })
+        .collect();
+    let times = assign_sort_times(&inputs);
     runs.iter_mut().zip(times).for_each(|(run, assigned)| run.started = Some(assigned.time));
 }
 

@@ -115,13 +115,14 @@ pub fn no_results_reason(run: &RunDirectory) -> Option<NoResultsReason> {
 /// The state of a run, from the lifecycle phase in its hidden files. Falls back to its `run.json` if those files are
 /// missing, copied, or owned by another user.
 pub fn determine_run_state(run: &RunDirectory, summary: Option<&RunJson>) -> RunState {
-    match observe_phase(run) {
-        _ if matches!(no_results_reason(run), Some(NoResultsReason::NotStarted(_))) => {
-            RunState::NotStarted
-        }
-        _ if !is_liveness_observable(run) => {
-            summary.map_or(RunState::Unknown, RunState::from_run_json)
-        }
+    let phase = observe_phase(run);
+    if matches!(no_results_reason(run), Some(NoResultsReason::NotStarted(_))) {
+        return RunState::NotStarted;
+    }
+    if !is_liveness_observable(run) {
+        return summary.map_or(RunState::Unknown, RunState::from_run_json);
+    }
+    match phase {
         Phase::Active(Activity::Starting | Activity::Resuming) => RunState::Starting,
         Phase::Active(Activity::Running) => RunState::Running,
         Phase::Active(Activity::Finishing(_)) => RunState::Finishing,
@@ -210,7 +211,8 @@ pub(crate) fn guess_targets(run: &Path) -> Vec<TargetRun> {
     let targets = targets.filter(|target| run.join(&target.dir).is_dir()).map(|target| {
         (target.dir, TargetRun { name: target.name, labels: target.labels, ..TargetRun::default() })
     });
-    BTreeMap::from_iter(targets).into_values().collect()
+    let by_dir: BTreeMap<_, _> = targets.collect();
+    by_dir.into_values().collect()
 }
 
 impl RunResults {

@@ -204,7 +204,9 @@ fn qualify_test(record: &PluginJson, mut test: Test, failed_on: &[&str]) -> Test
     test.unqualified_name_offset += prefix.len();
     let is_on_nodes = record.driver == Driver::DaemonSet && test.outcome.failed() == Some(true);
     let failure = test.attempts.last_mut().and_then(|attempt| attempt.failures.first_mut());
-    if let Some(AttemptFailure { message, .. }) = failure.filter(|_| is_on_nodes) {
+    if let Some(AttemptFailure { message, .. }) = failure
+        && is_on_nodes
+    {
         let (listed, rest) = failed_on.split_at(failed_on.len().min(MAX_NAMED_NODES));
         let more =
             if rest.is_empty() { String::new() } else { format!(", and {} more", rest.len()) };
@@ -225,7 +227,9 @@ pub fn read_tests_and_status(
     let mut status = ReportedRunStatus::Nothing;
     for record in read_plugin_records(target_dir)? {
         let results = read(target_dir, &record);
-        if let Some(error) = results.error.filter(|_| record.has_complete_results()) {
+        if let Some(error) = results.error
+            && record.has_complete_results()
+        {
             return Err(error);
         }
         tests.extend(results.tests);
@@ -259,7 +263,7 @@ pub(crate) fn add_to_summary(
     for record in &records {
         target.verdict = worst_verdict([target.verdict, record.verdict_in(run)]);
         target.ended =
-            latest_time([target.ended, record.ended]).filter(|_| target.verdict.is_some());
+            if target.verdict.is_some() { latest_time([target.ended, record.ended]) } else { None };
         causes.extend(incomplete_cause(record));
         let specs = target.specs.get_or_insert_default();
         let states = [SpecState::Passed, SpecState::Failed, SpecState::Skipped];

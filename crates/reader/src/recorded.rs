@@ -47,22 +47,25 @@ pub fn read_with_metadata(location: &RunLocation, now: Timestamp) -> Result<Run,
         run.started = Some(timestamp_from_go(&expected.created).min(now));
         add_expected_targets(&mut run, &expected);
     }
-    let status = match phase {
-        _ if expected.scope == MatrixScope::Merged => None,
-        // The conclusion is final before failed specs are retried in isolation, so a run that is in this step, or died
-        // in it, counts as finished.
-        Phase::Active(Activity::Finishing(FinishingStep::Retries))
-        | Phase::Died(Activity::Finishing(FinishingStep::Retries)) => None,
-        Phase::Prepared | Phase::Active(_) => Some(TargetRunStatus::Running),
-        Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended if has_summary => None,
-        Phase::Died(_) | Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended => {
-            let reason = no_results_reason(&directory).map(|reason| reason.to_string());
-            let reason = reason.as_deref().unwrap_or(if is_liveness_observable(&directory) {
-                "was killed or has crashed"
-            } else {
-                "was killed, or is still running elsewhere"
-            });
-            Some(incomplete(format!("run {} {reason}", run.name)))
+    let status = if expected.scope == MatrixScope::Merged {
+        None
+    } else {
+        match phase {
+            // The conclusion is final before failed specs are retried in isolation, so a run that is in this step, or
+            // died in it, counts as finished.
+            Phase::Active(Activity::Finishing(FinishingStep::Retries))
+            | Phase::Died(Activity::Finishing(FinishingStep::Retries)) => None,
+            Phase::Prepared | Phase::Active(_) => Some(TargetRunStatus::Running),
+            Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended if has_summary => None,
+            Phase::Died(_) | Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended => {
+                let reason = no_results_reason(&directory).map(|reason| reason.to_string());
+                let reason = reason.as_deref().unwrap_or(if is_liveness_observable(&directory) {
+                    "was killed or has crashed"
+                } else {
+                    "was killed, or is still running elsewhere"
+                });
+                Some(incomplete(format!("run {} {reason}", run.name)))
+            }
         }
     };
     if let Some(status) = status {

@@ -115,7 +115,7 @@ impl Search<'_> {
                     / (24 * 3600 * time::NANOS_PER_SECOND),
             )
         };
-        let spans_three_days = BTreeSet::from_iter(files.iter().filter_map(day)).len() >= 3;
+        let spans_three_days = files.iter().filter_map(day).collect::<BTreeSet<_>>().len() >= 3;
         let mut ancestors = path.ancestors().take_while(|ancestor| ancestor.starts_with(self.root));
         let is_outside_any_run_dir =
             !ancestors.any(|ancestor| is_run_name(&file_name_lossy(ancestor)));
@@ -230,7 +230,9 @@ impl Search<'_> {
         let locations = self.locations.into_iter().map(|(names, (kind, mut files))| {
             let InferredNames { mut path, run, mut target, job } = names;
             // Directories with the same name in the runs of different jobs are different targets.
-            if let Some(job) = job.filter(|_| jobs[&target].len() > 1) {
+            if let Some(job) = job
+                && jobs[&target].len() > 1
+            {
                 target = format!("{job}/{target}");
             }
             files.sort();

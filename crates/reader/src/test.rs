@@ -72,7 +72,7 @@ impl Test {
             name,
             occurrence: 1,
             role,
-            attempts: Vec::from_iter(attempt),
+            attempts: attempt.into_iter().collect(),
             times_run: u32::from(!matches!(outcome, Outcome::Skipped(_))),
             outcome,
             took: None,
@@ -119,7 +119,8 @@ impl Test {
         let is_spec = self.role == TestRole::Test;
         let of_node =
             self.attempts.iter().filter(move |attempt| !is_spec && attempt.is_unsuccessful());
-        self.failed_attempt().filter(|_| is_spec).into_iter().chain(of_node)
+        let of_spec = if is_spec { self.failed_attempt() } else { None };
+        of_spec.into_iter().chain(of_node)
     }
 
     /// The messages of its [`failed_attempt`](Self::failed_attempt). For a flake, those of all failed attempts.
@@ -127,7 +128,7 @@ impl Test {
         let failed = self.attempts.iter().filter(|attempt| attempt.is_unsuccessful());
         match self.outcome {
             Outcome::Flaked => {
-                Vec::from_iter(failed.map(Attempt::message)).join("\nnext attempt: ")
+                failed.map(Attempt::message).collect::<Vec<_>>().join("\nnext attempt: ")
             }
             _ => self.failed_attempt().map(Attempt::message).unwrap_or_default(),
         }

@@ -20,7 +20,7 @@ pub(crate) fn parse(text: &str) -> Option<Timestamp> {
         return Some(from_jiff(time));
     }
     // Go prints a zone name after the offset, as in `+0100 CET`. Drop the name.
-    let text = match Vec::from_iter(text.splitn(4, ' '))[..] {
+    let text = match text.splitn(4, ' ').collect::<Vec<_>>()[..] {
         [_, _, offset, rest] if offset.starts_with(['+', '-']) => &text[..text.len() - rest.len()],
         _ => text,
     };

@@ -110,8 +110,11 @@ pub fn counted_results(runs: &[(TestObservation, usize)]) -> Vec<(usize, Counted
     let only_fails = runs.iter().all(|(observation, _)| {
         [failed, TestObservation::Absent, TestObservation::Unknown].contains(observation)
     });
-    let first_failure =
-        runs.iter().position(|(observation, _)| *observation == failed).filter(|_| only_fails);
+    let first_failure = if only_fails {
+        runs.iter().position(|(observation, _)| *observation == failed)
+    } else {
+        None
+    };
     let usual_size = first_failure
         .and_then(|_| runs.iter().filter(|run| run.0 == failed).map(|run| run.1).min());
     let is_absent_from_full_run = |(observation, size): &(TestObservation, usize)| {

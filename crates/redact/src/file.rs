@@ -112,7 +112,7 @@ impl SecretCleaner<'_> {
             // line, are redacted as text.
             FileFormat::Json => {
                 let mut out = Vec::new();
-                let lines = Vec::from_iter(content.split_inclusive(|byte| *byte == b'\n'));
+                let lines: Vec<_> = content.split_inclusive(|byte| *byte == b'\n').collect();
                 for part in lines.chunk_by(|line, next| {
                     !json::is_object_or_array(line) && !json::is_object_or_array(next)
                 }) {

@@ -36,7 +36,9 @@ pub(crate) fn visit_tokens(json: &[u8], mut visit: impl FnMut(Token<'_>)) {
     let mut path = Vec::<Level<'_>>::new();
     let mut offset = 0;
     let mut is_key = false;
-    while let Some(byte) = json.get(offset).filter(|_| path.len() <= MAX_DEPTH) {
+    while path.len() <= MAX_DEPTH
+        && let Some(byte) = json.get(offset)
+    {
         let start = offset;
         let key = path.last().map_or("", |level| level.key);
         offset += 1;

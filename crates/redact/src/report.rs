@@ -46,9 +46,14 @@ impl SecretCleaner<'_> {
             let depth = if path[0].key == "SpecReports" { 2 } else { 0 };
             let Some(spec_start) = path.get(depth).map(|level| level.start) else { return };
             let token = &json[span.clone()];
+            if key == "Offset" {
+                offsets.push((spec_start, span));
+                return;
+            }
+            if token[0] != b'"' {
+                return;
+            }
             let redacted = match key {
-                "Offset" => return offsets.push((spec_start, span)),
-                _ if token[0] != b'"' => None,
                 "SpecEventType" => {
                     node_event_start = token.starts_with(b"\"Node").then_some(parent.start);
                     None

@@ -119,7 +119,7 @@ pub fn is_liveness_observable(directory: &RunDirectory) -> bool {
 fn foreign_lock(directory: &RunDirectory) -> Option<u64> {
     let json = read_file(&path(directory), MAX_BYTES)?;
     let lock = serde_json::from_slice::<PhaseFile<IgnoredAny>>(&json).ok()?.lock;
-    lock.filter(|_| lock != lock_inode(directory))
+    if lock == lock_inode(directory) { None } else { lock }
 }
 
 fn lock_inode(directory: &RunDirectory) -> Option<u64> {

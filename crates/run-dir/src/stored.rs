@@ -25,20 +25,22 @@ pub(crate) fn infer_phase(directory: &RunDirectory) -> Phase {
     let is_missing = |path: &Path| matches!(path.try_exists(), Ok(false));
     let json = read_file(&directory.run_json_path(), MAX_SUMMARY_BYTES);
     let has_summary = json.is_some();
-    match json.and_then(|json| serde_json::from_str(&decode(&json)?).ok()) {
-        Some(Summary { resumable: true, .. }) => Phase::Stopped,
-        Some(Summary { ended: Some(_), .. })
-            if directory.internal_dir().join("unfinished").exists() =>
-        {
+    let summary: Option<Summary> = json.and_then(|json| serde_json::from_str(&decode(&json)?).ok());
+    if let Some(Summary { resumable: true, .. }) = summary {
+        Phase::Stopped
+    } else if let Some(Summary { ended: Some(_), .. }) = summary {
+        if directory.internal_dir().join("unfinished").exists() {
             Phase::Died(Activity::Finishing(FinishingStep::Conclusion))
+        } else {
+            Phase::Ended
         }
-        Some(Summary { ended: Some(_), .. }) => Phase::Ended,
-        _ if directory.prepared_config_path().exists() => Phase::Prepared,
-        _ if !has_summary
-            && (is_missing(&directory.ledger()) || directory.starting_marker_path().exists()) =>
-        {
-            Phase::Died(Activity::Starting)
-        }
-        _ => Phase::Died(Activity::Running),
+    } else if directory.prepared_config_path().exists() {
+        Phase::Prepared
+    } else if !has_summary
+        && (is_missing(&directory.ledger()) || directory.starting_marker_path().exists())
+    {
+        Phase::Died(Activity::Starting)
+    } else {
+        Phase::Died(Activity::Running)
     }
 }

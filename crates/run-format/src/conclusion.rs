@@ -158,9 +158,12 @@ impl Conclusion {
             section("Failure rates", repeated.iter().map(tally_row).collect()),
         ];
         let differs_from_verdict = self.exit_status != self.verdict.exit_status();
-        let reasons =
-            self.reasons().into_iter().filter(|_| known_failures.is_some() || differs_from_verdict);
-        let failure_remarks = reasons.map(|reason| format!("The job fails: {reason}."));
+        let reasons = if known_failures.is_some() || differs_from_verdict {
+            self.reasons()
+        } else {
+            Vec::new()
+        };
+        let failure_remarks = reasons.into_iter().map(|reason| format!("The job fails: {reason}."));
         let pass_remark =
             self.has_only_known_failures().then_some("The job passes: all failures are known.");
         let test_main_remarks = test_main_unchecked.iter().map(|target| {

@@ -84,8 +84,10 @@ impl ExpectedResults {
     /// of a job's run file needs results.
     pub fn adopt(&mut self, jobs: &[&Self], expects_all_targets: bool) {
         let files = || jobs.iter().filter_map(|job| job.run_file.as_ref());
-        for name in files().flat_map(|file| &file.targets).filter(|_| expects_all_targets) {
-            self.targets.entry(name.clone()).or_default();
+        if expects_all_targets {
+            for name in files().flat_map(|file| &file.targets) {
+                self.targets.entry(name.clone()).or_default();
+            }
         }
         let Some((first, others)) = jobs.split_first() else { return };
         if self.run_file.is_none() && others.iter().all(|job| job.run_file == first.run_file) {

@@ -153,8 +153,10 @@ impl PluginJson {
 
     /// Whether Sonobuoy would parse a file with this name as a result file.
     pub fn is_result_file(&self, name: &str) -> bool {
+        if !self.result_files.is_empty() {
+            return self.result_files.iter().any(|file| file == name);
+        }
         match self.result_format {
-            _ if !self.result_files.is_empty() => self.result_files.iter().any(|file| file == name),
             ResultFormat::Junit => name.ends_with(".xml"),
             ResultFormat::Gojson => name.ends_with(".json"),
             ResultFormat::Manual => name.ends_with(".yaml") || name.ends_with(".yml"),
@@ -194,8 +196,8 @@ pub fn apply_plugin_verdicts(run: &mut RunJson, plugins: &[PluginJson]) {
         worst_verdict(target_verdicts.chain(plugins.iter().map(|plugin| plugin.verdict_in(run))));
     let target_ends = run.targets.iter().map(|target| target.ended);
     let ends = target_ends.chain(plugins.iter().map(|plugin| plugin.ended));
-    run.ended =
-        latest_time(ends.chain([run.ended])).filter(|_| run.verdict.is_some() && !run.resumable);
+    let has_ended = run.verdict.is_some() && !run.resumable;
+    run.ended = if has_ended { latest_time(ends.chain([run.ended])) } else { None };
 }
 
 #[cfg(test)]

@@ -134,7 +134,9 @@ impl<'a> Summary<'a> {
         self.last_active = Some(now);
         let recorded = self.record.iter().flat_map(|run| &run.targets);
         for (target, recorded) in self.targets.iter_mut().zip(recorded) {
-            if let Some(started) = recorded.started.filter(|_| !target.has_ended) {
+            if !target.has_ended
+                && let Some(started) = recorded.started
+            {
                 target.elapsed =
                     Some(duration_between(timestamp_from_go(&started).max(self.started), now));
             }
@@ -194,7 +196,10 @@ impl<'a> Summary<'a> {
     /// A suffix for the verdict, if the verdict alone would mislead.
     pub fn verdict_caveat(&self) -> String {
         let mut caveat = String::new();
-        let Some(conclusion) = self.conclusion.as_ref().filter(|_| self.verdict.is_some()) else {
+        if self.verdict.is_none() {
+            return caveat;
+        }
+        let Some(conclusion) = self.conclusion.as_ref() else {
             return caveat;
         };
         if conclusion.has_only_known_failures() {

@@ -81,7 +81,9 @@ impl LocatedCommandRecord {
     fn problems(&self, runs: &[String]) -> Vec<String> {
         let CommandRecord { shard, ended, failures, .. } = &self.record;
         let mut problems = failures.clone();
-        problems.extend(ended.is_none().then(|| "its command has not ended".to_owned()));
+        if ended.is_none() {
+            problems.push("its command has not ended".to_owned());
+        }
         for (run, has_passed) in &self.record.passed_by_run {
             if !(runs.contains(run) || self.is_copy && *has_passed) {
                 problems.push(format!("its run {run} is missing"));

@@ -41,10 +41,9 @@ impl Division {
             }
             work
         });
+        let work: Vec<_> = work.collect();
         let mut texts_by_shard = vec![Vec::new(); count.max(1) as usize];
-        for (specs, shard) in
-            units.iter().zip(assign_to_shards(&Vec::from_iter(work), texts_by_shard.len()))
-        {
+        for (specs, shard) in units.iter().zip(assign_to_shards(&work, texts_by_shard.len())) {
             texts_by_shard[shard].extend(specs.iter().map(|spec| catalog.spec(*spec).match_text()));
         }
         texts_by_shard.iter_mut().for_each(|part| part.sort());
@@ -186,8 +185,8 @@ fn indivisible_units(catalog: &Catalog) -> Vec<Vec<SpecIndex>> {
         }
     }
     let groups = catalog.groups.iter().chain(&catalog.serial_groups);
-    let groups = groups.filter_map(|group| Some((catalog.spec(*group.first()?).placement, group)));
-    let mut groups = BTreeMap::from_iter(groups);
+    let mut groups: BTreeMap<_, _> =
+        groups.filter_map(|group| Some((catalog.spec(*group.first()?).placement, group))).collect();
     let mut units = Vec::new();
     while let Some((_, mut unit)) = by_text.pop_first() {
         let mut next = 0;

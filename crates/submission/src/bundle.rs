@@ -92,13 +92,13 @@ fn open_runs(
 ) -> Result<Vec<OwnRun>, Error> {
     let mut opened = Vec::new();
     for run in &settings.runs {
-        match no_results_reason(&RunDirectory::at(Path::new(run)))
-            .filter(|_| settings.runs.len() > 1)
+        if settings.runs.len() > 1
+            && let Some(reason @ NoResultsReason::NotStarted(_)) =
+                no_results_reason(&RunDirectory::at(Path::new(run)))
         {
-            Some(reason @ NoResultsReason::NotStarted(_)) => {
-                notices.note(sanitize_line(&format!("{run} is left out: it {reason}")));
-            }
-            _ => opened.push(OwnRun::open(&settings.results, Some(run))?),
+            notices.note(sanitize_line(&format!("{run} is left out: it {reason}")));
+        } else {
+            opened.push(OwnRun::open(&settings.results, Some(run))?);
         }
     }
     if !opened.is_empty() {

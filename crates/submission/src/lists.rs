@@ -159,20 +159,21 @@ pub fn test_lists_for_results(
     online: bool,
     notices: &Notices,
 ) -> KnownCatalogs {
-    let releases_needing_list =
-        evidence.iter().filter_map(|evidence| release_needing_list(evidence, request));
-    let releases_needing_list = BTreeSet::from_iter(releases_needing_list);
-    for &release in releases_needing_list.iter().filter(|_| online) {
-        let tag = required_test_lists().official_suite_version_to_query(release);
-        if let Some(Err(error)) = tag.map(|tag| from_suite(release, &tag, notices)) {
-            notices.note(sanitize_line(&format_error_chain(&error)));
+    let releases_needing_list: BTreeSet<_> =
+        evidence.iter().filter_map(|evidence| release_needing_list(evidence, request)).collect();
+    if online {
+        for &release in &releases_needing_list {
+            let tag = required_test_lists().official_suite_version_to_query(release);
+            if let Some(Err(error)) = tag.map(|tag| from_suite(release, &tag, notices)) {
+                notices.note(sanitize_line(&format_error_chain(&error)));
+            }
         }
     }
     let lists = required_test_lists();
     let release_with_known_list =
         releases_needing_list.iter().find(|release| lists.get(release.minor).is_some());
-    if let Some(Release { minor, .. }) =
-        release_with_known_list.filter(|_| request.catalog.is_some())
+    if request.catalog.is_some()
+        && let Some(Release { minor, .. }) = release_with_known_list
     {
         notices.note(with_hint(
             format!("--suite is ignored, because the required tests of {minor} are known"),
@@ -225,8 +226,12 @@ fn from_suite(release: Release, tag: &str, notices: &Notices) -> Result<Catalog,
         });
     }
     let lists = required_test_lists();
-    let cached = lists.get(release).filter(|_| lists.suite_version_to_query(release).is_none());
-    cached.map_or_else(|| from_binary(&files.e2e_test), Ok)
+    if let Some(cached) = lists.get(release)
+        && lists.suite_version_to_query(release).is_none()
+    {
+        return Ok(cached);
+    }
+    from_binary(&files.e2e_test)
 }
 
 fn not_built_in(release: Release) -> SourceError {

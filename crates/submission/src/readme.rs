@@ -142,7 +142,8 @@ fn write_spec_distribution(out: &mut String, inputs: &ReadmeInputs<'_>) {
     let clusters: BTreeSet<_> = clusters.map(|name| code(name)).collect();
     // Another cluster may have had the same name. A note says so, except after a resume with an earlier release.
     let are_names_reliable = resumes.is_empty() && caveats(inputs.run, target).next().is_none();
-    let _ = match Vec::from_iter(clusters).as_slice() {
+    let clusters: Vec<_> = clusters.into_iter().collect();
+    let _ = match clusters.as_slice() {
         [] => Ok(()),
         [only_cluster] if are_names_reliable => {
             writeln!(out, "All specs ran on one cluster, {only_cluster}.")

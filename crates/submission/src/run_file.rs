@@ -38,7 +38,7 @@ pub(crate) fn render_run_file(run: &RunJson, target: &TargetJson, suite: &SuiteJ
     for (flag, key) in LIST_FLAGS {
         write_list(&mut text, key, &flag_values(suite, flag), has_mode);
     }
-    if let Some(filter) = flag_values(suite, LABEL_FILTER).first().filter(|_| !has_mode) {
+    if !has_mode && let Some(filter) = flag_values(suite, LABEL_FILTER).first() {
         text.push_str(&format!("  labelFilter: {}\n", quoted(filter)));
     }
     let has_no_setting = |argument: &&str| {

@@ -23,11 +23,19 @@ pub fn line(cells: impl IntoIterator<Item = impl AsRef<str>>) -> String {
         // formula.
         let quoted = cell.contains(['"', ',', '\n', '\r'])
             || cell.split([';', '\t']).skip(1).any(needs_mark);
-        out.extend((index > 0).then_some(','));
-        out.extend(quoted.then_some('"'));
-        out.extend(needs_mark(cell).then_some(TEXT_MARK));
+        if index > 0 {
+            out.push(',');
+        }
+        if quoted {
+            out.push('"');
+        }
+        if needs_mark(cell) {
+            out.push(TEXT_MARK);
+        }
         out.push_str(&cell.replace('"', "\"\""));
-        out.extend(quoted.then_some('"'));
+        if quoted {
+            out.push('"');
+        }
     }
     out + "\n"
 }

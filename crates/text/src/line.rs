@@ -149,11 +149,13 @@ impl Line {
     pub fn paint(&self, style: Style) -> String {
         let mut out = String::new();
         for (role, span) in &self.0 {
-            match role.code().filter(|_| style.color && !span.is_empty()) {
-                Some(code) => {
-                    let _ = write!(out, "\x1b[{code}m{span}\x1b[0m");
-                }
-                None => out.push_str(span),
+            if style.color
+                && !span.is_empty()
+                && let Some(code) = role.code()
+            {
+                let _ = write!(out, "\x1b[{code}m{span}\x1b[0m");
+            } else {
+                out.push_str(span);
             }
         }
         if style.color { out } else { out.trim_end().to_owned() }

@@ -33,7 +33,8 @@ pub fn excerpt(message: &str, max_lines: usize, max_columns: usize) -> String {
 /// The message on one short line.
 pub fn headline(message: &str) -> String {
     let lines = excerpt(message, HEADLINE_LINES, HEADLINE_COLUMNS);
-    fit_middle(&Vec::from_iter(lines.split_whitespace()).join(" "), HEADLINE_COLUMNS)
+    let words: Vec<_> = lines.split_whitespace().collect();
+    fit_middle(&words.join(" "), HEADLINE_COLUMNS)
 }
 
 /// The start and the end of a text, in about `max_bytes`. A line between them says how much is missing.

@@ -50,7 +50,10 @@ impl ClusterVersion {
 
     /// The tag of the suite for exactly this version. An emulated release has no patch number, and so no tag.
     pub fn tag(&self) -> Option<Tag> {
-        Tag::parse_exact(&upstream_release(&self.git_version)?).filter(|_| self.emulated.is_none())
+        if self.emulated.is_some() {
+            return None;
+        }
+        Tag::parse_exact(&upstream_release(&self.git_version)?)
     }
 
     /// The release of the suite that matches this version, determined without asking a registry. An emulated release

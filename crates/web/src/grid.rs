@@ -20,7 +20,7 @@ use crate::pages::with_menu;
 
 pub(super) async fn page(State(website): State<Arc<Website>>, uri: Uri) -> HandlerResult {
     let runs = website.source.list_runs().await?.into_iter().map(|row| row.summary.run);
-    let runs = std::collections::BTreeSet::from_iter(runs);
+    let runs: std::collections::BTreeSet<_> = runs.collect();
     let text = render_grid(&website, &uri, move |website, grid, gate_report| {
         // Results of other tools have no HTML report on this server.
         let link = |column: &Column| Some(website.urls.report(runs.get(&column.run)?));
@@ -48,10 +48,8 @@ async fn render_grid(
     let thresholds = parse_thresholds(uri)?;
     website
         .run_exclusive(|website| async move {
-            let (directory, cache) = (
-                [website.source.location.results_dir().to_owned()],
-                cache::directory(&website.source.notices),
-            );
+            let directory = [website.source.location.results_dir().to_owned()];
+            let cache = cache::directory(&website.source.notices);
             let results = match &website.source.coordinator {
                 Some(client) => {
                     past::fetch_test_history(client, &cache, &website.source.notices).await?

@@ -57,8 +57,8 @@ impl LogFollower {
                 Some(open_log(&client.results, &client.run, filter.clone(), false).await?);
         }
         let started_at = Instant::now();
-        while let Some((tail, lines)) =
-            self.stream.as_mut().filter(|_| started_at.elapsed() < MAX_READ_TIME)
+        while started_at.elapsed() < MAX_READ_TIME
+            && let Some((tail, lines)) = self.stream.as_mut()
         {
             match timeout(IDLE_TIMEOUT, lines.message()).await {
                 Ok(Ok(Some(response))) => tail.add(response.lines),

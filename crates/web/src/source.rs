@@ -179,7 +179,7 @@ impl WebDataSource {
         let parts = || [run, target].into_iter().chain(path.split('/'));
         let is_evidence =
             path.split('/').take(2).any(|part| part == "evidence") && !target.starts_with('.');
-        if let Some(client) = self.coordinator.as_ref().filter(|_| is_evidence) {
+        if is_evidence && let Some(client) = self.coordinator.as_ref() {
             let client = RunClient { run: run.to_owned(), ..client.clone() };
             if let Some(file) = run_files::fetch_worker_file(&client, target, path).await {
                 return Ok(file.data.into());

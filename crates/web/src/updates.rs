@@ -166,10 +166,11 @@ impl Watcher {
 
     async fn run_document(&mut self, run: &str) -> Result<LiveDocument, Error> {
         let summary = self.website.source.summary(run).await?;
-        let page = match self.cached_final_page.take() {
-            _ if summary.is_testing() => {
-                return Ok(run::document(&summary, &Run::default(), now(), &self.website.urls));
-            }
+        let cached_page = self.cached_final_page.take();
+        if summary.is_testing() {
+            return Ok(run::document(&summary, &Run::default(), now(), &self.website.urls));
+        }
+        let page = match cached_page {
             Some((cached, page)) if cached == summary => page,
             _ => document_with_results(&self.website, run).await?,
         };

@@ -45,16 +45,20 @@ pub(super) fn group_failing_specs(
         }
     }
     let mut explainer = Explainer::new(labels.iter().collect(), label_keys);
-    let groups =
-        by_key.into_iter().map(|((key, _), members)| group(table, &key, &members, &mut explainer));
-    let mut groups = Vec::from_iter(groups);
+    let mut groups: Vec<_> = by_key
+        .into_iter()
+        .map(|((key, _), members)| group(table, &key, &members, &mut explainer))
+        .collect();
     groups.sort_by_cached_key(|group| {
-        let rank = match group.explanation {
-            _ if group.cause.is_some() => 0,
-            Explanation::Separated { .. } => 1,
-            Explanation::Partly { .. } => 2,
-            Explanation::Nothing => 3,
-            Explanation::Everywhere => 4,
+        let rank = if group.cause.is_some() {
+            0
+        } else {
+            match group.explanation {
+                Explanation::Separated { .. } => 1,
+                Explanation::Partly { .. } => 2,
+                Explanation::Nothing => 3,
+                Explanation::Everywhere => 4,
+            }
         };
         let first = group.specs.first().map(|spec| spec.spec.clone());
         (rank, Reverse(group.specs.len()), Reverse(group.failing.len()), first)

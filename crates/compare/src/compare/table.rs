@@ -242,7 +242,9 @@ fn collect_tests<'a>(
             let Some(failed) = test.outcome.failed() else { continue };
             (if failed { &mut row.failing } else { &mut row.passing }).insert(index);
             row.is_counted |= test.is_counted();
-            row.other_names.extend((test.name != name).then_some(test.name.as_str()));
+            if test.name != name {
+                row.other_names.insert(test.name.as_str());
+            }
         }
     }
     for (index, (_, target)) in earlier.iter().enumerate() {

@@ -49,8 +49,8 @@ pub(super) fn find_specs_run_nowhere(
                 .extend(Some(reason.as_str()).filter(|text| !text.is_empty()));
         }
     }
-    let joined = reasons.into_iter().map(|(name, texts)| (name, Vec::from_iter(texts).join("; ")));
-    let joined = Vec::from_iter(joined);
+    let joined: Vec<_> =
+        reasons.into_iter().map(|(name, texts)| (name, Vec::from_iter(texts).join("; "))).collect();
     group_by_reason(joined.iter().map(|(name, reason)| (*name, reason.as_str())))
 }
 

@@ -40,13 +40,11 @@ pub fn compare_runs(
             timeline.runs.push(run_coverage(&run.id, target));
         }
     }
-    let compared = timelines
+    let compared: Vec<_> = timelines
         .into_values()
-        .filter_map(|(is_compared, timeline)| is_compared.then_some(timeline));
-    let gaps =
-        CoverageGaps::new(&Vec::from_iter(compared), &TrendThresholds::default(), &|_, _| {
-            Vec::new()
-        });
+        .filter_map(|(is_compared, timeline)| is_compared.then_some(timeline))
+        .collect();
+    let gaps = CoverageGaps::new(&compared, &TrendThresholds::default(), &|_, _| Vec::new());
     Ok((comparison, gaps))
 }
 

@@ -59,12 +59,15 @@ pub(super) fn find_stopped_specs(
     if tracked.values().all(|spec| spec.absence.is_none()) {
         return Vec::new();
     }
-    let notes = find_notes(&Vec::from_iter(tracked.keys().copied()));
+    let notes = find_notes(&tracked.keys().copied().collect::<Vec<_>>());
     let notes: BTreeMap<_, _> =
         tracked.keys().zip(notes).filter_map(|(name, note)| Some((*name, note?))).collect();
-    let without_note =
-        tracked.iter().filter(|(name, _)| !notes.contains_key(*name)).map(|(_, spec)| spec);
-    let larger_runs = runs_before_suite_shrank(runs, &Vec::from_iter(without_note));
+    let without_note: Vec<_> = tracked
+        .iter()
+        .filter(|(name, _)| !notes.contains_key(*name))
+        .map(|(_, spec)| spec)
+        .collect();
+    let larger_runs = runs_before_suite_shrank(runs, &without_note);
     let lost_with = |spec: &TrackedSpec<'_>| {
         if larger_runs.iter().any(|index| spec.is_removed_since(*index)) {
             Some(LostWith::MostOfSuite)
@@ -182,7 +185,7 @@ impl TrackedSpec<'_> {
 fn track_specs<'a>(runs: &[&'a RunCoverage<'_>]) -> BTreeMap<&'a str, TrackedSpec<'a>> {
     let mut tracked: BTreeMap<&str, TrackedSpec<'_>> = BTreeMap::new();
     let mut excluded = ExcludedSpecCache::default();
-    let mut previous = None::<&RunCoverage<'_>>;
+    let mut previous: Option<&RunCoverage<'_>> = None;
     for (index, run) in runs.iter().copied().enumerate() {
         let is_missing =
             |name: &&str| run.outcome(name).is_none() && excluded.cause(run, name).is_none();
@@ -244,9 +247,12 @@ fn apply_renames<'a>(
     previous: Option<&'a RunCoverage<'_>>,
     run: &'a RunCoverage<'_>,
 ) {
-    let old =
-        previous.into_iter().flat_map(RunCoverage::all_spec_names).chain(tracked.keys().copied());
-    let names = newest_test_names([BTreeSet::from_iter(old), run.all_spec_names().collect()]);
+    let old: BTreeSet<_> = previous
+        .into_iter()
+        .flat_map(RunCoverage::all_spec_names)
+        .chain(tracked.keys().copied())
+        .collect();
+    let names = newest_test_names([old, run.all_spec_names().collect()]);
     for old in missing {
         if let Some((new, spec)) = names.get(old).zip(tracked.get(old).copied()) {
             tracked.remove(old);

@@ -18,11 +18,14 @@ use crate::gaps::CoverageGaps;
 
 /// The whole comparison, with the specs that did not run.
 pub fn document(comparison: &Comparison, gaps: &CoverageGaps) -> Document {
-    let incomplete = comparison.targets.iter().filter_map(|target| {
-        let text = format!("{} is incomplete: {}", target.id, target.incomplete.as_ref()?);
-        Some(Block::note(Role::Warn, text))
-    });
-    let incomplete = Vec::from_iter(incomplete);
+    let incomplete: Vec<_> = comparison
+        .targets
+        .iter()
+        .filter_map(|target| {
+            let text = format!("{} is incomplete: {}", target.id, target.incomplete.as_ref()?);
+            Some(Block::note(Role::Warn, text))
+        })
+        .collect();
     let state = match (comparison.groups.is_empty(), incomplete.is_empty()) {
         (false, _) => State::Failed,
         (true, false) => State::Interrupted,
@@ -139,7 +142,7 @@ fn targets_table(comparison: &Comparison) -> Block {
 
 fn group_card((group, number): (&FailureGroup, usize)) -> Card {
     let sentences = words::describe_explanation(group);
-    let mut blocks = Vec::from_iter(group.cause.as_ref().map(cause_facts));
+    let mut blocks: Vec<_> = group.cause.iter().map(cause_facts).collect();
     if group.cause.is_none() {
         blocks.push(Block::note(Role::Plain, sentences.support));
         blocks.extend(sentences.against.into_iter().map(|caveat| Block::note(Role::Warn, caveat)));

@@ -151,7 +151,7 @@ impl KnownCatalogs {
             Some(_) => self.read(release).is_some(),
             None => self.get(release).is_some(),
         };
-        suite_version(release).filter(|_| !is_known)
+        if is_known { None } else { suite_version(release) }
     }
 
     /// Like [`Self::suite_version_to_query`], but also if no list of the minor release is known to be official.

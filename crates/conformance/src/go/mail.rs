@@ -122,9 +122,14 @@ impl<'a> AddressParser<'a> {
         let text = self.0.strip_prefix('"')?;
         let mut escaped = false;
         for (at, c) in text.char_indices() {
+            if !is_visible(c) && !matches!(c, ' ' | '\t') {
+                return None;
+            }
+            if escaped {
+                escaped = false;
+                continue;
+            }
             match c {
-                _ if !is_visible(c) && !matches!(c, ' ' | '\t') => return None,
-                _ if escaped => escaped = false,
                 '\\' => escaped = true,
                 '"' => {
                     self.0 = &text[at + 1..];
@@ -180,8 +185,11 @@ impl<'a> AddressParser<'a> {
         let mut depth = 1_usize;
         let mut escaped = false;
         for (at, c) in text.char_indices() {
+            if escaped {
+                escaped = false;
+                continue;
+            }
             match c {
-                _ if escaped => escaped = false,
                 '\\' => escaped = true,
                 '(' => depth += 1,
                 ')' => depth -= 1,

@@ -88,7 +88,7 @@ impl EvidenceCollector {
     ) -> Result<(), InputError> {
         self.count_file(path)?;
         let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let role = FileRole::from_name(name).filter(|_| kind == FileKind::File);
+        let role = if kind == FileKind::File { FileRole::from_name(name) } else { None };
         let evidence = self.evidence_for(directory);
         evidence.files.push(ListedFile { name: name.to_owned(), kind, size });
         let Some(role) = role else { return Ok(()) };

@@ -59,8 +59,10 @@ impl<R: Read> XmlParser<R> {
                 return Ok(());
             }
             self.source.next()?;
+            if terminator == TextTerminator::Quote(byte) {
+                return Ok(());
+            }
             let c = match byte {
-                _ if terminator == TextTerminator::Quote(byte) => return Ok(()),
                 b'<' if is_attribute => return Err(self.error("a < in a value".to_owned())),
                 b'&' if terminator != TextTerminator::CdataEnd => {
                     self.read_reference(terminator)?

@@ -83,7 +83,8 @@ impl<'a> RuleContext<'a> {
     /// If `test` did not run and has been dropped from the list, returns the patch release that dropped it. The CNCF's
     /// bot does not require such a test.
     fn dropped_by(&self, catalog: &Catalog, test: &Test) -> Option<Release> {
-        catalog.dropped_by(test).filter(|_| !self.has_run(test))
+        let release = catalog.dropped_by(test)?;
+        if self.has_run(test) { None } else { Some(release) }
     }
 
     /// Whether a test ran.

@@ -34,7 +34,8 @@ struct LineCursor<'a>(&'a str);
 impl<'a> FastEventParser<'a> {
     /// Parses a line; `None` if it is not in the API server's exact format.
     pub(super) fn read(&mut self, line: &'a str) -> Option<AuditRecord<'a>> {
-        let (mut cursor, mut record) = (LineCursor(line), AuditRecord::default());
+        let mut cursor = LineCursor(line);
+        let mut record = AuditRecord::default();
         record.api_version = cursor.text(r#"{"kind":"Event","apiVersion":"#)?;
         cursor.text(r#","level":"#)?;
         record.audit_id = cursor.text(r#","auditID":"#)?;

@@ -19,11 +19,12 @@ impl ScanState {
     /// Updates the state for the next byte of input.
     fn step(&mut self, byte: u8) {
         if self.in_string {
-            match byte {
-                _ if self.is_escaped => self.is_escaped = false,
-                b'\\' => self.is_escaped = true,
-                b'"' => self.in_string = false,
-                _ => {}
+            if self.is_escaped {
+                self.is_escaped = false;
+            } else if byte == b'\\' {
+                self.is_escaped = true;
+            } else if byte == b'"' {
+                self.in_string = false;
             }
             return;
         }

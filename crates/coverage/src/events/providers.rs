@@ -50,7 +50,10 @@ pub(super) fn from_google(fields: &Fields<'_>) -> Option<Value> {
     let payload: Payload = field(fields, "protoPayload")?;
     let is_kubernetes =
         payload.service_name == "k8s.io" || payload.method_name.starts_with("io.k8s.");
-    let (method, verb) = payload.method_name.rsplit_once('.').filter(|_| is_kubernetes)?;
+    if !is_kubernetes {
+        return None;
+    }
+    let (method, verb) = payload.method_name.rsplit_once('.')?;
     let (uri, object) = match method {
         "io.k8s" => (format!("/{}", payload.resource_name.trim_start_matches('/')), Value::Null),
         _ => resource_uri_and_object(method, verb, &payload.resource_name)?,
@@ -92,7 +95,9 @@ fn resource_uri_and_object(method: &str, verb: &str, name: &str) -> Option<(Stri
         uri.extend([*after_resource.first()?, subresource]);
         // After `proxy` comes the proxied path, which is part of the URI. After any other subresource, GKE appends the
         // name of the created object, which is not.
-        uri.extend(after_resource.iter().skip(2).filter(|_| subresource == "proxy"));
+        if subresource == "proxy" {
+            uri.extend(after_resource.iter().skip(2));
+        }
     } else if !matches!(verb, "create" | "list" | "watch" | "deletecollection") {
         uri.push(after_resource.first()?);
     }

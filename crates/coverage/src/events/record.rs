@@ -114,7 +114,10 @@ impl AuditRecord<'_> {
 
     /// The namespace that the request created.
     pub(crate) fn created_namespace(&self) -> Option<&str> {
-        let object = self.object_ref.as_ref().filter(|_| self.verb == "create")?;
+        if self.verb != "create" {
+            return None;
+        }
+        let object = self.object_ref.as_ref()?;
         let created = self.response_status.as_ref().is_some_and(|status| status.code == 201);
         let is_namespace = object.resource == "namespaces" && object.subresource.is_empty();
         Some(&*object.name).filter(|name| created && is_namespace && !name.is_empty())

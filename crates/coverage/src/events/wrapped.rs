@@ -132,10 +132,9 @@ fn extract_from_object(
     }
     let may_hold_events =
         fields.get("apiVersion").is_none_or(|version| version.get().contains("audit.k8s.io"));
+    if !may_hold_events {
+        return Err(LineError::Other);
+    }
     let inner = LIST_KEYS.iter().chain(&WRAPPER_KEYS).find_map(|key| fields.get(*key));
-    extract_from_value(
-        inner.filter(|_| may_hold_events).ok_or(LineError::Other)?,
-        remaining_depth,
-        on_event,
-    )
+    extract_from_value(inner.ok_or(LineError::Other)?, remaining_depth, on_event)
 }

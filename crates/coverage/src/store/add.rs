@@ -201,7 +201,6 @@ impl Store {
         let may_borrow_operations = self.may_borrow_operations;
         let transaction = self.write_transaction()?;
         let (run, previous_release) = find_or_create_run(&transaction, &log.run)?;
-        let (summary, tally, release_hint, times) = Default::default();
         let seen = SeenRequests::new(run);
         let mut import = LogImport {
             transaction,
@@ -209,11 +208,11 @@ impl Store {
             previous_release,
             default_name: log.has_default_name.then(|| log.run.clone()),
             operation_ids: operations,
-            summary,
+            summary: ImportSummary::default(),
             seen,
-            tally,
-            release_hint,
-            time_range: times,
+            tally: RequestTally::default(),
+            release_hint: ReleaseHint::default(),
+            time_range: None,
         };
         add_events(&router, &mut import)?;
         let summary = import.finish(log, may_borrow_operations)?;
@@ -254,7 +253,9 @@ impl LogImport<'_> {
                 read_result?.err()
             }
             LogCandidate::Other => {
-                self.summary.skipped.extend(has_log_name(path).then(|| path.to_owned()));
+                if has_log_name(path) {
+                    self.summary.skipped.push(path.to_owned());
+                }
                 None
             }
             LogCandidate::Broken(error) => Some(error),

@@ -25,10 +25,9 @@ pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
     let mut had_borrowed = false;
     for release in built_in_releases() {
         let has_borrowed = borrowed_from(database, release)?.is_some();
-        missing.extend(
-            (has_borrowed || !stored_releases.contains(&encode_release(release)))
-                .then_some(release),
-        );
+        if has_borrowed || !stored_releases.contains(&encode_release(release)) {
+            missing.push(release);
+        }
         had_borrowed |= has_borrowed;
     }
     if missing.is_empty() {

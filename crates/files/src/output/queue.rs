@@ -100,10 +100,10 @@ impl Queue {
             return self.push(state, Entry::Message(text.to_vec()));
         }
         let lines = text.iter().filter(|byte| **byte == b'\n').count();
-        match state.entries.back_mut() {
-            Some(Entry::Gap(dropped)) => *dropped += lines,
-            _ if lines > 0 => self.push(state, Entry::Gap(lines)),
-            _ => {}
+        if let Some(Entry::Gap(dropped)) = state.entries.back_mut() {
+            *dropped += lines;
+        } else if lines > 0 {
+            self.push(state, Entry::Gap(lines));
         }
     }
 

@@ -70,12 +70,10 @@ impl TestClassifier<'_> {
                 && row.cause(run).is_some_and(|cause| cause.is_probed)
         };
         let observed = self.runs.iter().enumerate().rev().map(|(index, run)| {
+            if !run.is_counted() && !is_probed(index) || run.column.started < self.fixed_at {
+                return (TestObservation::Unknown, run.passed);
+            }
             let observed = match row.outcome_at(index) {
-                _ if !run.is_counted() && !is_probed(index)
-                    || run.column.started < self.fixed_at =>
-                {
-                    TestObservation::Unknown
-                }
                 // A known failure that starts to crash or to hang is a new one.
                 CellOutcome::Failed if row.known.is_none() && row.is_excused_at(index) => {
                     TestObservation::Unknown
@@ -95,7 +93,7 @@ impl TestClassifier<'_> {
             (observed, run.passed)
         });
         // `counted_results` works oldest first, so convert its indices back to newest-first run indices.
-        let counted = counted_results(&Vec::from_iter(observed)).into_iter();
+        let counted = counted_results(&observed.collect::<Vec<_>>()).into_iter();
         let (run_indices, history): (Vec<usize>, Vec<CountedResult>) =
             counted.map(|(index, result)| (self.runs.len() - 1 - index, result)).unzip();
         let first_recent = run_indices.partition_point(|index| *index >= self.recent_run_count);
@@ -109,9 +107,13 @@ impl TestClassifier<'_> {
             first_recent,
             &TrendThresholds { failures, ..*self.thresholds },
         );
+        if run_indices.is_empty() {
+            return (State::Untold, flakes, results);
+        }
+        if first_recent == run_indices.len() {
+            return (State::Gone, flakes, results);
+        }
         let state = match trend {
-            _ if run_indices.is_empty() => State::Untold,
-            _ if first_recent == run_indices.len() => State::Gone,
             Trend::Steady { first, failures } => State::Steady {
                 failures,
                 since: run_indices[first],

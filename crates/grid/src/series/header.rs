@@ -79,12 +79,15 @@ pub(super) fn column_headers<'a>(
     let sizes: Vec<usize> = (0..runs.len()).map(size).collect();
     let headers = runs.iter().enumerate().filter_map(|(index, run)| {
         let lacks_metadata = run.iter().any(|entry| entry.metadata.is_none());
-        let usual_size = heuristics::usual_size_if_truncated(
-            sizes[index],
-            &sizes[index + 1..],
-            &context.thresholds,
-        )
-        .filter(|_| lacks_metadata);
+        let usual_size = if lacks_metadata {
+            heuristics::usual_size_if_truncated(
+                sizes[index],
+                &sizes[index + 1..],
+                &context.thresholds,
+            )
+        } else {
+            None
+        };
         column_header(run, rows, index, (sizes[index], usual_size), context.now)
     });
     headers.collect()

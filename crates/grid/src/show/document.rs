@@ -39,10 +39,9 @@ impl GateReport {
             Block::Section("", words::heading(kind).to_owned(), vec![self.tests(kind)])
         }));
         let known = self.known_lines().join("\n");
-        blocks.extend(
-            (!known.is_empty())
-                .then(|| Block::Details(words::KNOWN_LINES_CAPTION.to_owned(), known)),
-        );
+        if !known.is_empty() {
+            blocks.push(Block::Details(words::KNOWN_LINES_CAPTION.to_owned(), known));
+        }
         document(blocks).markdown()
     }
 
@@ -144,9 +143,11 @@ fn group_card(group: &NewFailureGroup, number: usize, url: FailureUrlLookup<'_>)
         (None, Some(explanation)) => heading.and(": ").quote(explanation),
         (None, None) => heading,
     };
-    let mut blocks = Vec::from_iter(group.cause.as_ref().map(cause_facts));
+    let mut blocks: Vec<_> = group.cause.iter().map(cause_facts).collect();
     if let Some(support) = &group.support {
-        blocks.extend(group.cause.is_none().then(|| Block::note(Role::Plain, support)));
+        if group.cause.is_none() {
+            blocks.push(Block::note(Role::Plain, support));
+        }
         blocks.push(Block::Facts(vec![("fails in", join_with_and(&group.targets))]));
     }
     let items = group.specs.iter().map(|spec| Item {

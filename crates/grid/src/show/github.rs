@@ -19,11 +19,10 @@ impl GateReport {
     pub fn github_annotations(&self) -> String {
         let digest = &self.digest;
         let mut out = String::new();
-        let failing = digest.tests(TestClassification::Failing).chain(self.old_failures());
-        for (tests, level) in [
-            (Vec::from_iter(failing), "error"),
-            (digest.tests(TestClassification::New).collect(), "warning"),
-        ] {
+        let failing: Vec<_> =
+            digest.tests(TestClassification::Failing).chain(self.old_failures()).collect();
+        let new = digest.tests(TestClassification::New).collect();
+        for (tests, level) in [(failing, "error"), (new, "warning")] {
             for (target, test) in tests.into_iter().take(MAX_ANNOTATIONS) {
                 let title = escape_property(&escape_unprintable(&format!(
                     "{}: {}",

@@ -34,9 +34,9 @@ impl GateReport {
             );
             let stopped_specs =
                 self.coverage_losses().filter(|group| group.targets.contains(&series.name));
-            let stopped_specs = stopped_specs
-                .flat_map(|group| group.specs.iter().map(move |spec| (spec.spec.as_str(), group)));
-            let stopped_specs = BTreeMap::from_iter(stopped_specs);
+            let stopped_specs: BTreeMap<_, _> = stopped_specs
+                .flat_map(|group| group.specs.iter().map(move |spec| (spec.spec.as_str(), group)))
+                .collect();
             cases.retain(|case| !stopped_specs.contains_key(case.name.as_str()));
             cases.extend(stopped_specs.into_iter().map(|(name, group)| Case {
                 classname: series.name.clone(),
@@ -48,7 +48,7 @@ impl GateReport {
             }));
             Suite { name: series.name.clone(), cases, ..Suite::default() }
         });
-        let mut suites = Vec::from_iter(suites);
+        let mut suites: Vec<_> = suites.collect();
         self.blockers.iter().for_each(|blocker| add_blocker(&mut suites, blocker));
         junit::write(&suites)
     }
@@ -59,7 +59,7 @@ impl GateReport {
 fn add_blocker(suites: &mut Vec<Suite>, blocker: &GateBlocker) {
     let GateBlocker { verdict, target, message, hint, .. } = blocker;
     let outcome = if *verdict == Evidence::Failure { Outcome::Failed } else { Outcome::Error };
-    let titles = BTreeSet::from_iter(blocker.titles());
+    let titles: BTreeSet<_> = blocker.titles().collect();
     let cases =
         suites.iter_mut().filter(|suite| suite.name == *target).flat_map(|suite| &mut suite.cases);
     let matching: Vec<_> = cases
@@ -112,18 +112,18 @@ fn cases(
     let tests = series.tests.iter().filter_map(|row| {
         let newest = series.newest_finished_index()?;
         let entry = target_digest.tests.iter().find(|entry| entry.id() == row.id());
-        let outcome = match row.outcome_at(newest) {
-            _ if !target_digest.stale
-                && entry.is_some_and(|entry| entry.kind == TestClassification::Failing) =>
-            {
-                Outcome::Failed
+        let is_failing = !target_digest.stale
+            && entry.is_some_and(|entry| entry.kind == TestClassification::Failing);
+        let outcome = if is_failing || old_failures.contains(&row.id()) {
+            Outcome::Failed
+        } else {
+            match row.outcome_at(newest) {
+                CellOutcome::Nothing => return None,
+                result if result < CellOutcome::Passed || target_digest.unclear.is_some() => {
+                    Outcome::Skipped
+                }
+                _ => Outcome::Passed,
             }
-            _ if old_failures.contains(&row.id()) => Outcome::Failed,
-            CellOutcome::Nothing => return None,
-            result if result < CellOutcome::Passed || target_digest.unclear.is_some() => {
-                Outcome::Skipped
-            }
-            _ => Outcome::Passed,
         };
         let failure = match entry {
             Some(entry) if row.message(newest).is_none() => {

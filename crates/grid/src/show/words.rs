@@ -47,7 +47,7 @@ pub(crate) fn with_causes<'a>(
     groups: impl Iterator<Item = &'a NewFailureGroup>,
     tests: &[String],
 ) -> Phrase {
-    let names = BTreeSet::from_iter(tests);
+    let names: BTreeSet<_> = tests.iter().collect();
     let titles: Vec<_> = groups
         .filter_map(|group| {
             let title = &group.cause.as_ref()?.title;
@@ -103,22 +103,26 @@ impl GateReport {
     }
 
     fn describe_failures(&self) -> Phrase {
-        let new = self.digest.tests(TestClassification::Failing).map(|(_, test)| test.id());
-        let new = BTreeSet::from_iter(new);
+        let new: BTreeSet<_> =
+            self.digest.tests(TestClassification::Failing).map(|(_, test)| test.id()).collect();
         let old: BTreeSet<_> = self.old_failures().into_iter().map(|(_, test)| test.id()).collect();
-        let stopped = self.coverage_losses().flat_map(|group| &group.specs).map(|spec| &spec.spec);
+        let stopped: BTreeSet<_> =
+            self.coverage_losses().flat_map(|group| &group.specs).map(|spec| &spec.spec).collect();
         let started = format!("started failing{}", self.digest.consistently());
         let parts = [
             (new.len(), "test", started.as_str()),
             (old.len(), "test", "failed since the first run"),
-            (BTreeSet::from_iter(stopped).len(), "spec", "stopped running"),
+            (stopped.len(), "spec", "stopped running"),
         ];
         let parts = parts.into_iter().filter(|part| part.0 > 0).map(|(number, noun, what)| {
             format!("{} {} {what}", count(number, noun), plural(number, "has", "have"))
         });
         let failing: Vec<_> = new.union(&old).map(|(name, _)| (*name).to_owned()).collect();
-        let sentence = Phrase::words(join_with_and(&Vec::from_iter(parts)));
-        with_causes(sentence, self.digest.causes.iter().filter(|_| !failing.is_empty()), &failing)
+        let sentence = Phrase::words(join_with_and(&parts.collect::<Vec<_>>()));
+        if failing.is_empty() {
+            return sentence;
+        }
+        with_causes(sentence, self.digest.causes.iter(), &failing)
     }
 }
 

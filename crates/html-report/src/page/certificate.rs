@@ -178,7 +178,7 @@ fn target_certification<'a>(
         name: &summary.name,
         certificate,
         answer,
-        caveat: caveat.filter(|_| answer == Some(ConformanceAnswer::Yes)),
+        caveat: if answer == Some(ConformanceAnswer::Yes) { caveat } else { None },
         problems: certificate.problems.iter().filter(is_final).collect(),
     }
 }

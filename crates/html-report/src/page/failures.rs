@@ -45,8 +45,9 @@ pub(super) fn section(
     other_bytes: usize,
 ) -> Markup {
     let flakes = run.results.flakes();
-    let flakes: Vec<_> =
-        flakes.map(|(target, test)| (target, test, Vec::from_iter(&test.attempts))).collect();
+    let flakes: Vec<_> = flakes
+        .map(|(target, test)| (target, test, test.attempts.iter().collect::<Vec<_>>()))
+        .collect();
     let failures = || groups.iter().flat_map(|group| &group.failures);
     let names =
         failures().map(|failure| failure.test).chain(flakes.iter().map(|(_, test, _)| *test));
@@ -101,8 +102,8 @@ pub(super) fn section(
 fn members(group: &FailureGroup<'_>, details: &mut Details<'_>) -> Markup {
     let members = group.failures.chunk_by(|a, b| std::ptr::eq(a.test, b.test)).map(|failures| {
         let Failure { target, test, .. } = failures[0];
-        let attempts = match test.role {
-            TestRole::Test => Vec::from_iter(&test.attempts),
+        let attempts: Vec<_> = match test.role {
+            TestRole::Test => test.attempts.iter().collect(),
             _ => failures.iter().map(|failure| failure.attempt).collect(),
         };
         details.test(target, test, &attempts).0
@@ -217,14 +218,16 @@ fn outages(run: &ReportInput, groups: &[FailureGroup<'_>], ran: &[Vec<SpecExecut
                     .filter_map(|ran| group_of.get(&(index, &*ran.name)))
                     .collect::<BTreeSet<_>>()
                     .len();
-                lines.extend((ways > 1).then(|| format!(
-                    "{}: from {} to {} UTC, {} of the {} specs that ended there failed, in {ways} different ways. Most of its other specs passed.",
-                    session.cluster,
-                    format_time(outage.from),
-                    format_time(outage.to),
-                    outage.failed,
-                    outage.ended,
-                )));
+                if ways > 1 {
+                    lines.push(format!(
+                        "{}: from {} to {} UTC, {} of the {} specs that ended there failed, in {ways} different ways. Most of its other specs passed.",
+                        session.cluster,
+                        format_time(outage.from),
+                        format_time(outage.to),
+                        outage.failed,
+                        outage.ended,
+                    ));
+                }
             }
         }
     }

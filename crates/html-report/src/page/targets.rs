@@ -25,10 +25,11 @@ pub(super) fn section(run: &ReportInput, summary: &Summary<'_>) -> Markup {
         }
     };
     let titles: Vec<_> = count_columns.iter().map(|column| capitalize_first(column)).collect();
-    let columns = (["Target", "Verdict"].map(Column::Text).into_iter())
+    let columns: Vec<_> = (["Target", "Verdict"].map(Column::Text).into_iter())
         .chain(titles.iter().map(|title| Column::Number(title)))
-        .chain(["Labels", "Kubernetes", "Suite", "Time"].map(Column::Text));
-    table("Results by target", &Vec::from_iter(columns), &rows)
+        .chain(["Labels", "Kubernetes", "Suite", "Time"].map(Column::Text))
+        .collect();
+    table("Results by target", &columns, &rows)
 }
 
 fn format_labels(target: &TargetRun) -> String {

@@ -96,7 +96,7 @@ impl Document {
                         let cells = cells.iter().map(|text| {
                             if is_plain(text) { text.clone() } else { cell(&sanitize_line(text)) }
                         });
-                        format!("| {} |", Vec::from_iter(cells).join(" | "))
+                        format!("| {} |", cells.collect::<Vec<_>>().join(" | "))
                     };
                     let rule = format!("{}|", "|---".repeat(titles.len()));
                     fitting([row(titles), rule].into_iter().chain(rows.iter().map(row)).collect())

@@ -123,5 +123,5 @@ fn table_markup(caption: &str, titles: &[String], rows: &[Vec<String>]) -> Marku
             }
         }
     };
-    table(caption, &Vec::from_iter(columns), &rows)
+    table(caption, &columns.collect::<Vec<_>>(), &rows)
 }

@@ -24,10 +24,10 @@ impl Document {
             let own = self.lines(block, "");
             let is_section = matches!(block, Block::Section(..));
             if !own.is_empty() {
-                lines.extend(
-                    (std::mem::replace(&mut follows_section, is_section) && !is_section)
-                        .then(Line::new),
-                );
+                if follows_section && !is_section {
+                    lines.push(Line::new());
+                }
+                follows_section = is_section;
                 lines.extend(own);
             }
         }
@@ -107,7 +107,10 @@ impl Document {
     }
 
     fn card(&self, card: &Card, index: usize, indent: &str) -> Vec<Line> {
-        let mut lines = Vec::from_iter((1..=MAX_FULL_CARDS).contains(&index).then(Line::new));
+        let mut lines = Vec::new();
+        if (1..=MAX_FULL_CARDS).contains(&index) {
+            lines.push(Line::new());
+        }
         if index == MAX_FULL_CARDS {
             lines.push(Line::styled(
                 Role::Dim,
@@ -116,13 +119,19 @@ impl Document {
         }
         lines.push(heading(&card.heading, card.state, indent));
         for block in &card.blocks {
-            let short = match block {
-                _ if index < MAX_FULL_CARDS => block,
-                Block::Message(message) => &Block::Message(headline(message)),
-                Block::List(items) => &Block::List(
-                    items.iter().map(|item| Item { notes: Vec::new(), ..item.clone() }).collect(),
-                ),
-                _ => continue,
+            let short = if index < MAX_FULL_CARDS {
+                block
+            } else {
+                match block {
+                    Block::Message(message) => &Block::Message(headline(message)),
+                    Block::List(items) => &Block::List(
+                        items
+                            .iter()
+                            .map(|item| Item { notes: Vec::new(), ..item.clone() })
+                            .collect(),
+                    ),
+                    _ => continue,
+                }
             };
             lines.extend(self.lines(short, &format!("{indent}  ")));
         }

@@ -236,13 +236,15 @@ fn allocate_column(remaining: &mut usize, width: usize) -> usize {
 /// A target's duration, or its remaining time if it is still running.
 pub fn time_text(summary: &Summary<'_>, index: usize, now: Timestamp, verbose: bool) -> String {
     let target = &summary.targets[index];
-    match target.elapsed.filter(|_| target.has_ended).map(short_duration) {
-        Some(took) if verbose => format!("in {took}"),
-        Some(took) => took,
-        None if target.is_prepared && target.verdict.is_none() && summary.state.is_under_way() => {
-            time_left(summary, index..index + 1, now) + if verbose { " left" } else { "" }
-        }
-        None => String::new(),
+    if target.has_ended
+        && let Some(elapsed) = target.elapsed
+    {
+        let took = short_duration(elapsed);
+        if verbose { format!("in {took}") } else { took }
+    } else if target.is_prepared && target.verdict.is_none() && summary.state.is_under_way() {
+        time_left(summary, index..index + 1, now) + if verbose { " left" } else { "" }
+    } else {
+        String::new()
     }
 }
 
@@ -331,12 +333,18 @@ pub fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Times
     let Some(cluster) = status.clusters.get(id.0 as usize) else {
         return line;
     };
+    if cluster.given_up.is_some() {
+        line.push(Role::Bad, "given up");
+        return line;
+    }
+    if cluster.unready {
+        line.push(Role::Warn, "unavailable");
+        return line;
+    }
     let unresponsive = unresponsive_workers(cluster, now);
     let cluster_sessions = || status.sessions.values().filter(|session| session.cluster == id);
     let of_target = |session: &&SessionStatus| session.target.0 as usize == target;
     match (cluster_sessions().find(of_target), unresponsive) {
-        _ if cluster.given_up.is_some() => line.push(Role::Bad, "given up"),
-        _ if cluster.unready => line.push(Role::Warn, "unavailable"),
         (_, Some((true, text))) => line.push(Role::Warn, &text),
         (Some(session), unresponsive) => {
             let running: usize = cluster_sessions().map(|session| session.running.len()).sum();

@@ -78,8 +78,14 @@ pub(crate) fn read_memory(
 
 impl<'a> Reader<'a> {
     fn new(content: &'a mut FileResults, sessions: &'a [SessionJson]) -> Self {
-        let (last_failed, messages) = Default::default();
-        Self { content, sessions, position: 0, last_failed, text_bytes: 0, messages }
+        Self {
+            content,
+            sessions,
+            position: 0,
+            last_failed: BTreeMap::new(),
+            text_bytes: 0,
+            messages: BTreeSet::new(),
+        }
     }
 
     /// Adds a spec or suite node. Only one that has a failure is parsed in full.
@@ -100,9 +106,11 @@ impl<'a> Reader<'a> {
             }
             return Ok(());
         }
+        if summary.is_unselected() {
+            return Ok(());
+        }
         let message = summary.failure_message.as_deref().unwrap_or_default();
-        let Some(ending) = outcome(summary.state, message).filter(|_| !summary.is_unselected())
-        else {
+        let Some(ending) = outcome(summary.state, message) else {
             return Ok(());
         };
         let role = if summary.is_spec() { TestRole::Test } else { TestRole::Setup };
@@ -184,7 +192,7 @@ impl<'a> Reader<'a> {
             }),
             None => session,
         };
-        let first = source.failures.first().filter(|_| source.session_offset.is_none());
+        let first = if source.session_offset.is_none() { source.failures.first() } else { None };
         let times = first
             .into_iter()
             .flat_map(|failure| [failure.timeline_location.time, source.times.end]);

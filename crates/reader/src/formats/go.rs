@@ -95,27 +95,23 @@ pub(crate) fn read(
         }
         let text = String::from_utf8_lossy(&bytes);
         let words = || text.split_whitespace().take(5).collect::<Vec<_>>();
-        match serde_json::from_str::<Event>(&text) {
-            Ok(event) if !event.action.is_empty() => {
-                has_event = true;
-                reader.handle_event(event)?;
-            }
-            _ if is_event(&text) || reports_failure(&text) || text.starts_with("{\"Time") => {
-                return Err(FileError::Event { line: reader.line });
-            }
+        if let Ok(event) = serde_json::from_str::<Event>(&text)
+            && !event.action.is_empty()
+        {
+            has_event = true;
+            reader.handle_event(event)?;
+        } else if is_event(&text) || reports_failure(&text) || text.starts_with("{\"Time") {
+            return Err(FileError::Event { line: reader.line });
+        } else if matches!(words()[..], ["FAIL", _, "[build" | "[setup", "failed]"]) {
             // Before Go 1.24, build failures are plain text instead of events.
-            _ if matches!(words()[..], ["FAIL", _, "[build" | "[setup", "failed]"]) => {
-                has_event = true;
-                reader.add_test(words()[1], PACKAGE_FAILURE_TEST, FAILED, &text, None)?;
-            }
-            _ if text.trim().is_empty() || has_warned => {}
-            _ => {
-                has_warned = true;
-                reader
-                    .content
-                    .warnings
-                    .push(Warning::Lines { path: path.to_owned(), line: reader.line });
-            }
+            has_event = true;
+            reader.add_test(words()[1], PACKAGE_FAILURE_TEST, FAILED, &text, None)?;
+        } else if !text.trim().is_empty() && !has_warned {
+            has_warned = true;
+            reader
+                .content
+                .warnings
+                .push(Warning::Lines { path: path.to_owned(), line: reader.line });
         }
         bytes.clear();
     }
@@ -176,11 +172,14 @@ impl Reader<'_> {
                 // With `-count`, a test runs several times within one run of its package, and a later pass must not
                 // hide a failure. Real retries are not affected, because they run the package again.
                 let is_ignored_pass = outcome == Outcome::Passed && failed.contains(&key.1);
-                failed.extend((event.action == "fail").then(|| key.1.clone()));
-                if let Some(at) = output.find("panic: ").filter(|_| event.action == "fail") {
-                    // Go prints a subtest's panic after the subtest's end, as output of the top-level test.
-                    let name = cases::test_from_case(&key.0, &key.1, Outcome::Passed).name;
-                    self.content.fill_missing_messages(&format!("{name}/"), output[at..].trim());
+                if event.action == "fail" {
+                    failed.insert(key.1.clone());
+                    if let Some(at) = output.find("panic: ") {
+                        // Go prints a subtest's panic after the subtest's end, as output of the top-level test.
+                        let name = cases::test_from_case(&key.0, &key.1, Outcome::Passed).name;
+                        self.content
+                            .fill_missing_messages(&format!("{name}/"), output[at..].trim());
+                    }
                 }
                 if outcome == Outcome::Passed {
                     // Go emits no end event for a subtest whose output lacks a final newline. The parent passed, so

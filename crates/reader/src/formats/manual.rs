@@ -59,7 +59,9 @@ pub(crate) fn read(input: impl Read, content: &mut FileResults) -> Result<bool, 
     let count = documents.len().max(1);
     for mut root in documents.into_iter().chain([Item::default()]).take(count) {
         // The root's name is the plugin's, so drop it unless the root is the only test.
-        root.name = root.name.filter(|_| root.items.iter().flatten().flatten().next().is_none());
+        if root.items.iter().flatten().flatten().next().is_some() {
+            root.name = None;
+        }
         add_item(root, "", content, &mut other_statuses)?;
     }
     if other_statuses.has_unknown && !other_statuses.has_custom {

@@ -112,8 +112,11 @@ fn split_failures(text: &str) -> Vec<AttemptFailure> {
         let next = STATES.iter().filter_map(|state| after.find(&format!("\n{state}"))).min();
         let (details, next) = after.split_at(next.unwrap_or(after.len()));
         // The panic value comes after the location, and before the stack trace.
-        let panic =
-            details.split_once("\nFull Stack Trace").filter(|_| rest.starts_with("[PANICKED]"));
+        let panic = if rest.starts_with("[PANICKED]") {
+            details.split_once("\nFull Stack Trace")
+        } else {
+            None
+        };
         let (panic_value, stack) = panic.unwrap_or(("", details));
         let message =
             format!("{}\n{}", without_preamble(&body[..line.start]).trim_end(), panic_value.trim());

@@ -63,8 +63,10 @@ impl BuildFiles {
         if let (Some(id), Some(name)) = (build.run, build.target) {
             (run.name, target.name, target.labels) = (id, name, build.labels);
         }
+        if self.finished.is_none() {
+            return ReportedRunStatus::Running;
+        }
         match (build.verdict, build.passed) {
-            _ if self.finished.is_none() => ReportedRunStatus::Running,
             (Some(verdict), _) if verdict.starts_with("incomplete") => {
                 ReportedRunStatus::Incomplete(IncompleteReason::NotAllRan(verdict))
             }

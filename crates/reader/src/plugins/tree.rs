@@ -95,8 +95,10 @@ fn go_tests(input: impl BufRead) -> Result<Vec<SonobuoyItem>, FileError> {
     for line in input.split(b'\n') {
         let event: Event =
             serde_json::from_str(&String::from_utf8_lossy(&line?)).unwrap_or_default();
+        if event.test.is_empty() {
+            continue;
+        }
         let status = match event.action.as_str() {
-            _ if event.test.is_empty() => continue,
             "pass" => "passed",
             "fail" => "failed",
             "skip" => "skipped",

@@ -128,7 +128,7 @@ fn saturating_sum(numbers: impl IntoIterator<Item = u32>) -> u32 {
 
 impl Sum for SpecResultCounts {
     fn sum<I: Iterator<Item = Self>>(items: I) -> Self {
-        let items = Vec::from_iter(items);
+        let items: Vec<_> = items.collect();
         let sum = |counts: fn(&Self) -> u32| saturating_sum(items.iter().map(counts));
         Self {
             passed: sum(|counts| counts.passed),

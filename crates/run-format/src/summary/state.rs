@@ -39,8 +39,10 @@ pub enum RunState {
 impl RunState {
     /// The state that `run.json` alone shows.
     pub fn from_run_json(run: &RunJson) -> Self {
+        if run.resumable {
+            return Self::Stopped;
+        }
         match run.verdict {
-            _ if run.resumable => Self::Stopped,
             None => Self::Unknown,
             Some(_) if run.cancelled_by.is_some() => Self::Cancelled,
             Some(_) => Self::Ended,

@@ -46,11 +46,14 @@ pub fn group_into_targets<'a>(
     for ((name, labels), parts) in &by_target {
         let mut target = select_parts(parts.clone(), labels, invocations);
         target.problems.extend(describe_missing_shards(&target, &by_target));
-        let values = labels.values().filter(|_| with_labels).map(String::as_str);
-        let name = [*name].into_iter().chain(values).collect::<Vec<_>>().join("-");
+        let mut words = vec![*name];
+        if with_labels {
+            words.extend(labels.values().map(String::as_str));
+        }
+        let name = words.join("-");
         let mut with_files =
             parts.iter().filter_map(Part::target_summary).filter(|summary| !summary.dir.is_empty());
-        let dir = with_files.next().filter(|_| !with_labels);
+        let dir = if with_labels { None } else { with_files.next() };
         let dir = dir.map_or_else(|| directory_name(&name), |target| target.dir.clone());
         (target.name, target.dir) = (name.clone(), dir.clone());
         for number in 2.. {
@@ -107,8 +110,14 @@ fn select_parts<'a>(
     labels: &Labels,
     invocations: &[Invocation],
 ) -> MergedTarget<'a> {
-    let (name, dir, parts, problems, repeats) = Default::default();
-    let mut target = MergedTarget { name, dir, parts, problems, labels: labels.clone(), repeats };
+    let mut target = MergedTarget {
+        name: String::new(),
+        dir: String::new(),
+        parts: Vec::new(),
+        problems: Vec::new(),
+        repeats: Vec::new(),
+        labels: labels.clone(),
+    };
     // A run may appear twice: as a directory and as an archive, or from before and after a resume.
     candidates.sort_by_key(|part| std::cmp::Reverse((part.run, progress(part))));
     candidates.dedup_by_key(|part| (part.run, part.shard));

@@ -240,7 +240,10 @@ impl<'a> Part<'a> {
 
     /// The filter arguments and the number of selected specs, if the part is not a shard.
     fn filters(&self) -> Option<(Vec<&'a String>, u32)> {
-        let target = self.target_summary().filter(|_| self.shard.is_none())?;
+        if self.shard.is_some() {
+            return None;
+        }
+        let target = self.target_summary()?;
         let is_filter =
             |argument: &&String| FILTER_PREFIXES.iter().any(|flag| argument.starts_with(flag));
         let filters = target.suite.as_ref()?.arguments.iter().filter(is_filter).collect();

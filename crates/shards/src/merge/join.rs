@@ -230,7 +230,10 @@ fn not_run_substitute(
     spec: &SpecSummary,
     owner: Option<&mut (u32, usize)>,
 ) -> Option<SyntheticOutcome> {
-    let (shard, remaining) = owner.filter(|_| spec.state != SpecState::Pending)?;
+    if spec.state == SpecState::Pending {
+        return None;
+    }
+    let (shard, remaining) = owner?;
     *remaining = remaining.checked_sub(1)?;
     Some(skipped_substitute(disposition::not_run_message(&format!(
         "there are no results of shard {shard}"

@@ -249,13 +249,17 @@ impl MergedSummary {
         source: &TargetJson,
         renamer: &PartRenamer,
     ) {
-        let renamed = |remark: &Remark| match remark.kind {
-            _ if remark.target.is_some() && !remark.is_about(source) => None,
-            RemarkKind::NotPassed | RemarkKind::Shard if remark.target.is_some() => None,
-            kind if kind == RemarkKind::OnlyPlugins || remark.target.is_some() => {
-                Some(remark.clone().about(&merged.name))
+        let renamed = |remark: &Remark| {
+            if remark.target.is_some() && !remark.is_about(source) {
+                return None;
             }
-            _ => Some(remark.clone()),
+            match remark.kind {
+                RemarkKind::NotPassed | RemarkKind::Shard if remark.target.is_some() => None,
+                kind if kind == RemarkKind::OnlyPlugins || remark.target.is_some() => {
+                    Some(remark.clone().about(&merged.name))
+                }
+                _ => Some(remark.clone()),
+            }
         };
         for (from, to) in [
             (&run.notes, &mut self.run.notes),
@@ -297,8 +301,8 @@ fn sharding_notes(used: &[&Part<'_>]) -> Vec<String> {
             none if none.is_empty() => "none".to_owned(),
             some => join_with_and(&some),
         };
-        let (part_args, first) =
-            (difference(part_args, arguments[0]), difference(arguments[0], part_args));
+        let first = difference(arguments[0], part_args);
+        let part_args = difference(part_args, arguments[0]);
         notes.push(format!("{part} had other arguments: {part_args} instead of {first}"));
     }
     notes

@@ -134,18 +134,16 @@ impl RunPage<'_> {
         let is_active = self.is_in_progress && target.verdict.is_none();
         let mut details = vec![target::state_label(self.summary, index).1];
         // If the run has only one target, the page's introduction already shows its remaining time.
-        details.extend(
-            (!is_active || summary.targets.len() > 1)
-                .then(|| target::time_text(self.summary, index, self.now, true)),
-        );
-        details.extend(target.is_prepared.then(|| {
+        if !is_active || summary.targets.len() > 1 {
+            details.push(target::time_text(self.summary, index, self.now, true));
+        }
+        if target.is_prepared {
             let others = describe_failures_outside_of_specs([target]);
-            format!("{} of {} specs{others}", counts.finished(), counts.selected())
-        }));
-        details.extend(
-            (target.lost_attempts > 0)
-                .then(|| count(target.lost_attempts as usize, "lost attempt")),
-        );
+            details.push(format!("{} of {} specs{others}", counts.finished(), counts.selected()));
+        }
+        if target.lost_attempts > 0 {
+            details.push(count(target.lost_attempts as usize, "lost attempt"));
+        }
         details.retain(|fact| !fact.is_empty());
         let content = html! {
             p { (details.join(" · ")) }
@@ -159,8 +157,10 @@ impl RunPage<'_> {
                 }
             }
             p.actions {
-                @for name in [E2E_LOG, JUNIT].iter().filter(|_| target.is_prepared) {
-                    a href=(self.urls.file(&summary.run, index, name)) { (name) }
+                @if target.is_prepared {
+                    @for name in [E2E_LOG, JUNIT] {
+                        a href=(self.urls.file(&summary.run, index, name)) { (name) }
+                    }
                 }
             }
         };
@@ -189,8 +189,9 @@ impl RunPage<'_> {
 
     fn running_specs_table(&self) -> Markup {
         let specs = self.live.map(running::running_specs).unwrap_or_default();
-        let Some(live) = self.live.filter(|_| self.is_in_progress && !specs.is_empty()) else {
-            return html! { p.muted { "No spec is running." } };
+        let live = match self.live {
+            Some(live) if self.is_in_progress && !specs.is_empty() => live,
+            _ => return html! { p.muted { "No spec is running." } },
         };
         let rows = html! {
             @for (cluster, spec) in specs.iter().take(MAX_ROWS) {

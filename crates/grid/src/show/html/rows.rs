@@ -171,15 +171,18 @@ fn test_row(
         None => format!("flaky: failed {} of {} times", row.flakes, row.results),
     };
     let flake_percent = 100.0 * row.flakes as f64 / row.results.max(1) as f64;
-    let state = match digest.map(|entry| entry.kind) {
-        _ if fails_gate => CellState::Failed,
-        Some(TestClassification::Failing) if !series.is_stale => CellState::Failed,
-        Some(TestClassification::New | TestClassification::Flaky) => CellState::Flaky,
-        Some(TestClassification::Mended) => CellState::Passed,
-        Some(TestClassification::Failing | TestClassification::Old | TestClassification::Known) => {
-            CellState::Skipped
+    let state = if fails_gate {
+        CellState::Failed
+    } else {
+        match digest.map(|entry| entry.kind) {
+            Some(TestClassification::Failing) if !series.is_stale => CellState::Failed,
+            Some(TestClassification::New | TestClassification::Flaky) => CellState::Flaky,
+            Some(TestClassification::Mended) => CellState::Passed,
+            Some(
+                TestClassification::Failing | TestClassification::Old | TestClassification::Known,
+            ) => CellState::Skipped,
+            None => CellState::Missing,
         }
-        None => CellState::Missing,
     };
     html! {
         tr.test.gate[fails_gate] id={ "test-" (target) "-" (series.row(row.id()).map_or(0, |(index, _)| index)) }

@@ -195,18 +195,11 @@ impl<'a> Details<'a> {
         // The group of a failure shows the cause of its last attempt.
         let is_grouped = test.outcome != Outcome::Flaked
             && test.deciding_attempts().any(|other| std::ptr::eq(other, attempt));
-        let cause = attempt.cause.as_deref().filter(|_| !is_grouped);
+        let cause = if is_grouped { None } else { attempt.cause.as_deref() };
+        let has_several_clusters = json.is_some_and(|json| json.clusters.len() > 1);
+        let cluster = if has_several_clusters { attempt.cluster.as_deref() } else { None };
         let overview = definition_list(&[
-            (
-                "Cluster",
-                text(
-                    attempt
-                        .cluster
-                        .as_deref()
-                        .filter(|_| json.is_some_and(|json| json.clusters.len() > 1))
-                        .unwrap_or_default(),
-                ),
-            ),
+            ("Cluster", text(cluster.unwrap_or_default())),
             ("When", timing),
             ("Time spent", text(&describe_failed_step(attempt).unwrap_or_default())),
             ("Cause", text(&cause.map(Cause::headline).unwrap_or_default())),

@@ -93,7 +93,7 @@ fn collect_disruptions(run: &ReportInput) -> Vec<ClusterDisruption<'_>> {
             ClusterDisruption {
                 cluster,
                 from: from.0,
-                to: to.filter(|_| has_duration).map(|to| to.0),
+                to: if has_duration { to.map(|to| to.0) } else { None },
                 display_end: end,
                 description,
             }
@@ -231,8 +231,11 @@ fn process_rows<'a>(
         let mut earlier = lane_sessions[..index].iter().map(|earlier| &earlier.session);
         let is_beside = earlier
             .any(|earlier| earlier.from.max(entry.session.from) < earlier.to.min(entry.session.to));
-        let critical = entry.session.phases.critical.iter().filter(|_| entry.is_critical);
-        let critical: BTreeSet<usize> = critical.map(|ran| ran.position).collect();
+        let critical: BTreeSet<usize> = if entry.is_critical {
+            entry.session.phases.critical.iter().map(|ran| ran.position).collect()
+        } else {
+            BTreeSet::new()
+        };
         // In results that do not record clusters, one process number can occur several times in a session. Each
         // occurrence gets its own row.
         let by_process = entry.session.lanes.chunk_by(|a, b| a.process == b.process);
