@@ -113,17 +113,73 @@ impl Narrator {
     /// The note for one event. Returns `None` for events that only update the progress, the forecast, or internal
     /// state.
     fn note(&self, status: &RunStatus, kind: &EventKind) -> Option<Note> {
-        let session_names = |session: &SessionId| {
-            let (target, cluster) = self.sessions.get(session)?;
-            Some((status.target_name(*target), cluster_name(status, *cluster)))
-        };
-        let fallback_names = || (String::new(), "?".to_owned());
+        match kind {
+            EventKind::RunStarted { .. }
+            | EventKind::Queued { .. }
+            | EventKind::Dequeued
+            | EventKind::Cancelling { .. }
+            | EventKind::Warning { .. }
+            | EventKind::RunEnded { .. } => Self::run_note(status, kind),
+            EventKind::WorkerSilent { .. }
+            | EventKind::WorkerHeard { .. }
+            | EventKind::WorkerAccepted { .. }
+            | EventKind::WorkerJoined { .. }
+            | EventKind::WorkerLeft { .. } => Self::worker_note(status, kind),
+            EventKind::TargetPrepared { .. }
+            | EventKind::TargetPlanned { .. }
+            | EventKind::TargetEnded { .. } => Self::target_note(status, kind),
+            EventKind::ClusterReady { .. }
+            | EventKind::ClusterGivenUp { .. }
+            | EventKind::CleanedUp { .. } => Self::cluster_note(status, kind),
+            EventKind::SessionOpened { .. }
+            | EventKind::PhaseBegan { .. }
+            | EventKind::SessionClosed { .. }
+            | EventKind::ProcessEnded { .. }
+            | EventKind::SuiteNodeDone { .. } => self.session_note(status, kind),
+            EventKind::SpecDone { .. }
+            | EventKind::SpecWaiting(_)
+            | EventKind::AttemptLost { .. } => self.spec_note(status, kind),
+            // A separate `Warning` event already reports the refusal.
+            EventKind::WorkerRefused { .. } => None,
+            // The summary names all of them in one line.
+            EventKind::VariableRedacted { .. } => None,
+            EventKind::SpecStarted { .. }
+            | EventKind::TargetCounted { .. }
+            | EventKind::AttemptSealed { .. }
+            | EventKind::SerialShare { .. }
+            | EventKind::Outlook { .. } => None,
+        }
+    }
+
+    /// The note for an event about the run as a whole.
+    fn run_note(status: &RunStatus, kind: &EventKind) -> Option<Note> {
         Some(match kind {
             EventKind::RunStarted { .. } => routine_note("", run_started(status)),
             EventKind::Queued { .. } => important_note(Role::Warn, "", queue_wait_text(status)?),
             EventKind::Dequeued => {
                 routine_note("", "no longer queued: its clusters are free".to_owned())
             }
+            EventKind::Cancelling { force: false } => {
+                let text =
+                    "the run is being cancelled: running specs are interrupted and can clean up";
+                important_note(Role::Warn, "", text.to_owned())
+            }
+            EventKind::Cancelling { force: true } => important_note(
+                Role::Warn,
+                "",
+                "the run is being stopped by force: running specs are killed".to_owned(),
+            ),
+            EventKind::Warning { message, .. } => {
+                important_note(Role::Warn, "", "warning".to_owned()).with_message(message)
+            }
+            EventKind::RunEnded { verdict } => routine_note("", format!("run ended: {verdict}")),
+            _ => return None,
+        })
+    }
+
+    /// The note for an event about a worker.
+    fn worker_note(status: &RunStatus, kind: &EventKind) -> Option<Note> {
+        Some(match kind {
             EventKind::WorkerSilent { worker, cluster, since, until } => {
                 let silence = describe_unresponsiveness(
                     &UnresponsivePeriod { since: *since, until: *until },
@@ -157,6 +213,13 @@ impl Narrator {
                     important_note(Role::Warn, &subject, text)
                 }
             }
+            _ => return None,
+        })
+    }
+
+    /// The note for an event about a target.
+    fn target_note(status: &RunStatus, kind: &EventKind) -> Option<Note> {
+        Some(match kind {
             EventKind::TargetPrepared { target, selected, total, serial, done, .. } => {
                 let mut text = format!("{selected} of {} selected", count(*total as usize, "spec"));
                 if *serial > 0 {
@@ -182,83 +245,30 @@ impl Narrator {
                 let text = format!("estimated time: {expected}, longer on a busy host");
                 routine_note(&status.target_name(*target), text)
             }
-            EventKind::SessionOpened { target, cluster, processes, .. } => {
-                let cluster = cluster_name(status, *cluster);
-                let processes = count(*processes as usize, "process");
-                routine_note(
-                    &status.target_name(*target),
-                    format!("starting {processes} on {cluster}"),
-                )
-            }
-            EventKind::PhaseBegan { session, phase } => {
-                let (target, cluster) = session_names(session).unwrap_or_else(fallback_names);
-                let text = match status.is_side_session(*session) {
-                    true => (*phase == Phase::Serial)
-                        .then_some("a waiting spec, beside the parallel ones,")?,
-                    false => phase_text(*phase)?,
-                };
-                routine_note(&target, format!("{text} on {cluster}"))
-            }
-            EventKind::SessionClosed { session, lost: true } => {
-                let (target, cluster) = session_names(session).unwrap_or_else(fallback_names);
-                let text = format!("the session on {cluster} was lost");
-                important_note(Role::Warn, &target, text)
-            }
-            EventKind::ProcessEnded { process, end, complete: false } => {
-                let (target, cluster) =
-                    session_names(&process.session).unwrap_or_else(fallback_names);
-                let number = process.number;
-                let end_text = match *end {
-                    ProcessEnd::INTERRUPTED => "was interrupted".to_owned(),
-                    end => format!("ended early: {end}"),
-                };
-                routine_note(&target, format!("process {number} on {cluster} {end_text}"))
-            }
-            EventKind::SpecDone {
-                attempt,
-                cluster,
-                spec,
-                state,
-                run_time,
-                message,
-                selected: true,
-                ..
-            } if state.is_failure() => {
-                let cluster = cluster_name(status, *cluster);
-                let text = format!("{state}: {spec} ({cluster}, {})", precise_duration(*run_time));
-                let subject = status.target_name(attempt.target);
-                let target = status.targets.get(attempt.target.0 as usize);
-                let target = target.filter(|_| *state == SpecState::Interrupted);
-                let interruption =
-                    target.map(|target| Interruption::from_live_status(status, target));
-                if interruption.is_some_and(|known| known.was_merely_interrupted(spec, *state)) {
-                    routine_note(&subject, text)
-                } else {
-                    important_note(Role::Bad, &subject, text).with_details(message)
+            EventKind::TargetEnded { target, verdict, cause } => {
+                let subject = status.target_name(*target);
+                let mut text = verdict.to_string();
+                if let Some(target) = status.targets.get(target.0 as usize) {
+                    text += &format!(
+                        ": {}",
+                        TargetSummary::from_live_status(status, target).describe_counts()
+                    );
+                }
+                let note = important_note(verdict_role(*verdict), &subject, text);
+                // Omit the cause for the last target, because the final summary follows immediately and includes it.
+                let run_continues = status.targets.iter().any(|target| target.verdict.is_none());
+                match cause {
+                    Some(cause) if run_continues => note.with_details(&cause.to_string()),
+                    _ => note,
                 }
             }
-            EventKind::SpecWaiting(wait) if wait.note.is_empty() => return None,
-            EventKind::SpecWaiting(wait) => {
-                let text = format!("waiting: {}", status.running(wait.process, wait.attempt)?.spec);
-                routine_note(&status.target_name(wait.attempt.target), text)
-                    .with_details(&wait.note)
-            }
-            EventKind::SuiteNodeDone { session, node, state, message, .. }
-                if state.is_failure() =>
-            {
-                let (target, cluster) = session_names(session).unwrap_or_else(fallback_names);
-                important_note(Role::Bad, &target, format!("{state}: {node} ({cluster})"))
-                    .with_details(message)
-            }
-            EventKind::AttemptLost { attempt, spec, cause, given_up } => {
-                let subject = status.target_name(attempt.target);
-                let rerun_note = if status.cancelling { "" } else { ", will be run again" };
-                let (role, consequence) =
-                    if *given_up { (Role::Bad, ", given up") } else { (Role::Warn, rerun_note) };
-                let number = self.losses.get(&(attempt.target, attempt.group)).unwrap_or(&1);
-                let text = format!("lost: {spec} (attempt {number}{consequence})");
-                important_note(role, &subject, text).with_details(&cause.to_string())
-            }
+            _ => return None,
+        })
+    }
+
+    /// The note for an event about a cluster.
+    fn cluster_note(status: &RunStatus, kind: &EventKind) -> Option<Note> {
+        Some(match kind {
             EventKind::ClusterReady { cluster, ready, detail } => {
                 let subject = cluster_name(status, *cluster);
                 let (role, text) = if *ready {
@@ -279,54 +289,109 @@ impl Narrator {
             EventKind::CleanedUp { cluster, removed, not_removed } => {
                 cleanup_note(&cluster_name(status, *cluster), removed, *not_removed)
             }
-            EventKind::Cancelling { force: false } => {
-                let text =
-                    "the run is being cancelled: running specs are interrupted and can clean up";
-                important_note(Role::Warn, "", text.to_owned())
-            }
-            EventKind::Cancelling { force: true } => important_note(
-                Role::Warn,
-                "",
-                "the run is being stopped by force: running specs are killed".to_owned(),
-            ),
-            EventKind::Warning { message, .. } => {
-                important_note(Role::Warn, "", "warning".to_owned()).with_message(message)
-            }
-            EventKind::TargetEnded { target, verdict, cause } => {
-                let subject = status.target_name(*target);
-                let mut text = verdict.to_string();
-                if let Some(target) = status.targets.get(target.0 as usize) {
-                    text += &format!(
-                        ": {}",
-                        TargetSummary::from_live_status(status, target).describe_counts()
-                    );
-                }
-                let note = important_note(verdict_role(*verdict), &subject, text);
-                // Omit the cause for the last target, because the final summary follows immediately and includes it.
-                let run_continues = status.targets.iter().any(|target| target.verdict.is_none());
-                note.with_details(
-                    &cause
-                        .as_ref()
-                        .filter(|_| run_continues)
-                        .map(ToString::to_string)
-                        .unwrap_or_default(),
+            _ => return None,
+        })
+    }
+
+    /// The note for an event about a session, one of its processes, or one of its suite nodes.
+    fn session_note(&self, status: &RunStatus, kind: &EventKind) -> Option<Note> {
+        Some(match kind {
+            EventKind::SessionOpened { target, cluster, processes, .. } => {
+                let cluster = cluster_name(status, *cluster);
+                let processes = count(*processes as usize, "process");
+                routine_note(
+                    &status.target_name(*target),
+                    format!("starting {processes} on {cluster}"),
                 )
             }
-            EventKind::RunEnded { verdict } => routine_note("", format!("run ended: {verdict}")),
-            // A separate `Warning` event already reports the refusal.
-            EventKind::WorkerRefused { .. } => return None,
-            // The summary names all of them in one line.
-            EventKind::VariableRedacted { .. } => return None,
-            EventKind::SpecStarted { .. }
-            | EventKind::TargetCounted { .. }
-            | EventKind::SpecDone { .. }
-            | EventKind::SuiteNodeDone { .. }
-            | EventKind::AttemptSealed { .. }
-            | EventKind::ProcessEnded { .. }
-            | EventKind::SerialShare { .. }
-            | EventKind::Outlook { .. }
-            | EventKind::SessionClosed { .. } => return None,
+            EventKind::PhaseBegan { session, phase } => {
+                let (target, cluster) = self.session_names(status, *session);
+                let text = match status.is_side_session(*session) {
+                    true => (*phase == Phase::Serial)
+                        .then_some("a waiting spec, beside the parallel ones,")?,
+                    false => phase_text(*phase)?,
+                };
+                routine_note(&target, format!("{text} on {cluster}"))
+            }
+            EventKind::SessionClosed { session, lost: true } => {
+                let (target, cluster) = self.session_names(status, *session);
+                let text = format!("the session on {cluster} was lost");
+                important_note(Role::Warn, &target, text)
+            }
+            EventKind::ProcessEnded { process, end, complete: false } => {
+                let (target, cluster) = self.session_names(status, process.session);
+                let number = process.number;
+                let end_text = match *end {
+                    ProcessEnd::INTERRUPTED => "was interrupted".to_owned(),
+                    end => format!("ended early: {end}"),
+                };
+                routine_note(&target, format!("process {number} on {cluster} {end_text}"))
+            }
+            EventKind::SuiteNodeDone { session, node, state, message, .. }
+                if state.is_failure() =>
+            {
+                let (target, cluster) = self.session_names(status, *session);
+                important_note(Role::Bad, &target, format!("{state}: {node} ({cluster})"))
+                    .with_details(message)
+            }
+            _ => return None,
         })
+    }
+
+    /// The note for an event about a spec.
+    fn spec_note(&self, status: &RunStatus, kind: &EventKind) -> Option<Note> {
+        Some(match kind {
+            EventKind::SpecDone {
+                attempt,
+                cluster,
+                spec,
+                state,
+                run_time,
+                message,
+                selected: true,
+                ..
+            } if state.is_failure() => {
+                let cluster = cluster_name(status, *cluster);
+                let text = format!("{state}: {spec} ({cluster}, {})", precise_duration(*run_time));
+                let subject = status.target_name(attempt.target);
+                let target = status.targets.get(attempt.target.0 as usize);
+                if *state == SpecState::Interrupted
+                    && let Some(target) = target
+                    && Interruption::from_live_status(status, target)
+                        .was_merely_interrupted(spec, *state)
+                {
+                    routine_note(&subject, text)
+                } else {
+                    important_note(Role::Bad, &subject, text).with_details(message)
+                }
+            }
+            EventKind::SpecWaiting(wait) if wait.note.is_empty() => return None,
+            EventKind::SpecWaiting(wait) => {
+                let text = format!("waiting: {}", status.running(wait.process, wait.attempt)?.spec);
+                routine_note(&status.target_name(wait.attempt.target), text)
+                    .with_details(&wait.note)
+            }
+            EventKind::AttemptLost { attempt, spec, cause, given_up } => {
+                let subject = status.target_name(attempt.target);
+                let rerun_note = if status.cancelling { "" } else { ", will be run again" };
+                let (role, consequence) =
+                    if *given_up { (Role::Bad, ", given up") } else { (Role::Warn, rerun_note) };
+                let number = self.losses.get(&(attempt.target, attempt.group)).unwrap_or(&1);
+                let text = format!("lost: {spec} (attempt {number}{consequence})");
+                important_note(role, &subject, text).with_details(&cause.to_string())
+            }
+            _ => return None,
+        })
+    }
+
+    /// The names of a session's target and cluster, or placeholders if the session is unknown.
+    fn session_names(&self, status: &RunStatus, session: SessionId) -> (String, String) {
+        match self.sessions.get(&session) {
+            Some((target, cluster)) => {
+                (status.target_name(*target), cluster_name(status, *cluster))
+            }
+            None => (String::new(), "?".to_owned()),
+        }
     }
 }
 
