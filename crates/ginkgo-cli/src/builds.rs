@@ -139,8 +139,8 @@ impl BackgroundBuilds {
         }
         let mut builds = builds.into_iter();
         let first = builds.next();
-        let scratch_dir =
-            scratch_dir.filter(|_| builds.len() > 1 && batch::is_allowed(command_line));
+        let may_batch = builds.len() > 1 && batch::is_allowed(command_line);
+        let scratch_dir = if may_batch { scratch_dir } else { None };
         let mut batches = Vec::new();
         for batch in batch::plan(builds, scratch_dir.is_some()) {
             let command = scratch_dir.and_then(|directory| batch.command(command_line, directory));
@@ -197,7 +197,10 @@ impl BackgroundBuilds {
                 Ok(_) = self.interrupts.wait_for(|count| *count > 0) => return None,
             }
         }
-        self.outcomes.get(&package.number).filter(|_| *self.interrupts.borrow() == 0).cloned()
+        if *self.interrupts.borrow() > 0 {
+            return None;
+        }
+        self.outcomes.get(&package.number).cloned()
     }
 }
 

@@ -285,8 +285,9 @@ impl<'a, 'b> RunCommand<'a, 'b> {
                 match self.run_binary(package, &binary, suite_count).await {
                     Ok(SuiteExit { has_passed, has_programmatic_focus, .. }) => {
                         self.has_programmatic_focus |= has_programmatic_focus;
-                        self.failed_suites
-                            .extend((!has_passed).then(|| (package.clone(), String::new())));
+                        if !has_passed {
+                            self.failed_suites.push((package.clone(), String::new()));
+                        }
                         return Ok(());
                     }
                     Err(error) => (self.context.notices.announce_error(error).to_string(), "Error"),
@@ -377,7 +378,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         let parts = if mode == ExecutionMode::Parallel {
             parallel::coverage_profile_paths(suite)
         } else {
-            Vec::from_iter(suite.coverage_profile.clone())
+            suite.coverage_profile.iter().cloned().collect()
         };
         let profile = merge_coverage_profiles(&parts);
         parts.into_iter().filter(|part| *part != path).for_each(remove_or_truncate);
@@ -423,9 +424,9 @@ impl<'a, 'b> RunCommand<'a, 'b> {
     /// The flags that `ginkgo` passes to a suite by default. The engine sets its own defaults.
     fn default_flags(&self, binary: &Path) -> Vec<String> {
         let mut flags = vec!["--test.timeout=0".to_owned()];
-        flags.extend(
-            (!self.command_line.has_flag("seed")).then(|| format!("--ginkgo.seed={}", self.seed)),
-        );
+        if !self.command_line.has_flag("seed") {
+            flags.push(format!("--ginkgo.seed={}", self.seed));
+        }
         // Suites built with Ginkgo before 2.3 reject `grace-period`. Every Ginkgo binary contains the string
         // `flake-attempts`, so a file without it is a wrapper script, which is assumed to accept `grace-period`.
         let accepts_grace_period = binary_contains_string(binary, "grace-period")

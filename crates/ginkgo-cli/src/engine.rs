@@ -50,11 +50,11 @@ impl GinkgoCliContext<'_> {
         // decide whether the cluster is ready.
         let run = run.probe(Some(multibeam_runner::ProbeMode::Off)).keep_arguments();
         let mut run = run.notices(self.notices.clone()).start();
-        let mut report_feed = None::<SpecReportFeed>;
+        let mut report_feed: Option<SpecReportFeed> = None;
         let mut has_started = false;
         let mut suite_outcome = Ok(SuiteExit::default());
-        let mut console = None::<Console>;
-        let mut render_error = None::<RenderError>;
+        let mut console: Option<Console> = None;
+        let mut render_error: Option<RenderError> = None;
         let mut refresh = tokio::time::interval(REFRESH_INTERVAL);
         let mut pending_cancels = FuturesUnordered::new();
         let mut debouncer = SignalDebouncer::default();

@@ -232,7 +232,9 @@ impl CommandLine {
             self.deprecations.push(format!("--{given_name} is deprecated, use --{name} instead"));
         }
         self.flags.retain(|(_, other, _)| *other != name || kind == List);
-        self.flags.extend(is_set.then(|| (purpose, name, value.to_owned())));
+        if is_set {
+            self.flags.push((purpose, name, value.to_owned()));
+        }
         Ok(())
     }
 

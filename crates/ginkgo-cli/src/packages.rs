@@ -42,29 +42,31 @@ pub(crate) fn find(command_line: &CommandLine, working_dir: &Path) -> Result<Vec
         .map(String::as_str)
         .chain(command_line.packages.is_empty().then_some("."))
     {
+        // Scripts may pass a quoted empty variable.
+        if arg.is_empty() {
+            continue;
+        }
         let recursion_root = arg.strip_suffix("/...").filter(|path| !path.is_empty());
         let path = absolute_path(working_dir, recursion_root.unwrap_or(arg));
-        match path.parent() {
-            // Scripts may pass a quoted empty variable.
-            _ if arg.is_empty() => {}
-            Some(directory) if is_test_binary(arg) => {
-                let name = path.file_stem().unwrap_or_default().to_string_lossy();
-                let name = name.trim_end_matches(".test").to_owned();
-                let package = Package::in_directory(directory, working_dir);
-                packages.push(Package { name, binary: Some(path), ..package });
-            }
+        if is_test_binary(arg)
+            && let Some(directory) = path.parent()
+        {
+            let name = path.file_stem().unwrap_or_default().to_string_lossy();
+            let name = name.trim_end_matches(".test").to_owned();
+            let package = Package::in_directory(directory, working_dir);
+            packages.push(Package { name, binary: Some(path), ..package });
+        } else if !path.is_dir() {
             // Ginkgo silently ignores a path that is neither a directory nor a test binary. Reject it here, because a
             // typo would go unnoticed if other suites are listed.
-            _ if !path.is_dir() => {
-                let message = format!("expected a directory or a .test binary, got {arg:?}");
-                return Err(Error::input(message));
-            }
-            _ => collect_packages(
+            let message = format!("expected a directory or a .test binary, got {arg:?}");
+            return Err(Error::input(message));
+        } else {
+            collect_packages(
                 &path,
                 recursion_root.is_some() || command_line.has_flag("r"),
                 working_dir,
                 &mut packages,
-            ),
+            );
         }
     }
     Ok((0..).zip(packages).map(|(number, package)| Package { number, ..package }).collect())

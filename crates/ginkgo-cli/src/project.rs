@@ -38,7 +38,8 @@ impl GoModule {
         let mut replaced = Vec::new();
         for line in self.go_mod.lines().filter_map(|line| line.split("//").next()) {
             let words = line.split_whitespace().map(|word| word.trim_matches('"'));
-            match Vec::from_iter(block.into_iter().chain(words))[..] {
+            let words: Vec<_> = block.into_iter().chain(words).collect();
+            match words[..] {
                 [verb, "("] => block = Some(verb),
                 [_, ")"] => block = None,
                 ["require", GINKGO_MODULE, version] => required = Some(version),

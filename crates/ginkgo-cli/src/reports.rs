@@ -78,6 +78,9 @@ pub(crate) struct OutputFiles<'a> {
 impl OutputFiles<'_> {
     /// The paths of a suite's report files.
     pub(crate) fn report_paths(self, package: &Package) -> Vec<(ReportFormat, PathBuf)> {
+        if !package.is_ginkgo {
+            return Vec::new();
+        }
         let with_path = |format: ReportFormat| {
             Some((
                 format,
@@ -88,7 +91,7 @@ impl OutputFiles<'_> {
                 ),
             ))
         };
-        ReportFormat::ALL.into_iter().filter(|_| package.is_ginkgo).filter_map(with_path).collect()
+        ReportFormat::ALL.into_iter().filter_map(with_path).collect()
     }
 
     /// The file name of coverage profiles, if coverage is requested.
@@ -124,11 +127,10 @@ impl OutputFiles<'_> {
 
     /// Copies the reports that a suite has now, for [`Self::merge`].
     pub(crate) fn copy_reports_for_merge(self, package: &Package) -> Result<(), Error> {
-        for (format, path) in self
-            .report_paths(package)
-            .into_iter()
-            .filter(|_| !self.command_line.has_flag(SEPARATE_REPORTS_FLAG))
-        {
+        if self.command_line.has_flag(SEPARATE_REPORTS_FLAG) {
+            return Ok(());
+        }
+        for (format, path) in self.report_paths(package) {
             let copy = self.scratch_copy_path(package, format.extension());
             let copied =
                 if path.is_file() { fs::copy(path, &copy).map(drop) } else { fs::write(&copy, "") };
@@ -182,26 +184,24 @@ impl OutputFiles<'_> {
         packages: &[Package],
         profiles: &[PathBuf],
     ) -> Result<Option<String>, Error> {
+        let merges_reports = !self.command_line.has_flag(SEPARATE_REPORTS_FLAG);
         for package in packages {
-            let reports = self
-                .report_paths(package)
-                .into_iter()
-                .filter(|_| !self.command_line.has_flag(SEPARATE_REPORTS_FLAG));
+            let reports = if merges_reports { self.report_paths(package) } else { Vec::new() };
             let profile = self.merged_profile_name().and(self.coverage_profile_path(package));
-            reports.map(|(_, path)| path).chain(profile).for_each(remove_or_truncate);
+            reports.into_iter().map(|(_, path)| path).chain(profile).for_each(remove_or_truncate);
         }
-        for format in ReportFormat::ALL
-            .into_iter()
-            .filter(|_| !self.command_line.has_flag(SEPARATE_REPORTS_FLAG))
-        {
-            let Some(name) = self.command_line.flag_value(format.flag()) else { continue };
-            let copies =
-                packages.iter().map(|package| self.scratch_copy_path(package, format.extension()));
-            let files: Vec<PathBuf> = copies.filter(|path| has_content(path)).collect();
-            write_creating_dirs(&self.merged_path(name), |out| match format {
-                ReportFormat::Json => merge_json(&files, out).map_err(ExportError::from),
-                ReportFormat::Junit => merge_junit(&files, out).map_err(ExportError::from),
-            })?;
+        if merges_reports {
+            for format in ReportFormat::ALL {
+                let Some(name) = self.command_line.flag_value(format.flag()) else { continue };
+                let copies = packages
+                    .iter()
+                    .map(|package| self.scratch_copy_path(package, format.extension()));
+                let files: Vec<PathBuf> = copies.filter(|path| has_content(path)).collect();
+                write_creating_dirs(&self.merged_path(name), |out| match format {
+                    ReportFormat::Json => merge_json(&files, out).map_err(ExportError::from),
+                    ReportFormat::Junit => merge_junit(&files, out).map_err(ExportError::from),
+                })?;
+            }
         }
         let merged_profile = merge_coverage_profiles(profiles)?;
         if let Some((name, merged_profile)) =
@@ -214,7 +214,10 @@ impl OutputFiles<'_> {
 
     /// The file name of the merged coverage profile, if one is requested.
     pub(crate) fn merged_profile_name(&self) -> Option<&str> {
-        self.coverage_profile_name().filter(|_| !self.command_line.has_flag(SEPARATE_PROFILES_FLAG))
+        if self.command_line.has_flag(SEPARATE_PROFILES_FLAG) {
+            return None;
+        }
+        self.coverage_profile_name()
     }
 }
 

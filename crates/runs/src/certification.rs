@@ -88,18 +88,20 @@ pub fn verify_certifiability(
     let mut verification = verify_with(evidence, &request, required_lists);
     // If the target did not pass, `verify_with` has usually rejected its files already. Add the target's verdict as an
     // obstacle only if it has not, so that the failure is reported once.
-    let obstacle = match (CertificationObstacle::find(run, target), target.verdict) {
-        (Some(obstacle), _) => Some((obstacle.rule(), obstacle.to_string())),
-        _ if has_mixed_builds(evidence) => {
-            Some((Rule::RunBuilds, SEVERAL_BUILDS_REASON.to_owned()))
+    let obstacle = if let Some(obstacle) = CertificationObstacle::find(run, target) {
+        Some((obstacle.rule(), obstacle.to_string()))
+    } else if has_mixed_builds(evidence) {
+        Some((Rule::RunBuilds, SEVERAL_BUILDS_REASON.to_owned()))
+    } else if has_programmatic_focus(evidence) {
+        Some((Rule::RunDry, "its suite focuses specs itself".to_owned()))
+    } else if verification.verdict == Verdict::NotVerified {
+        None
+    } else {
+        match target.verdict {
+            Some(outcome::Verdict::Passed) => None,
+            Some(verdict) => Some((Rule::RunDry, format!("its verdict is {verdict}"))),
+            None => Some((Rule::RunDry, "it has not ended".to_owned())),
         }
-        _ if has_programmatic_focus(evidence) => {
-            Some((Rule::RunDry, "its suite focuses specs itself".to_owned()))
-        }
-        (None, Some(outcome::Verdict::Passed)) => None,
-        _ if verification.verdict == Verdict::NotVerified => None,
-        (None, Some(verdict)) => Some((Rule::RunDry, format!("its verdict is {verdict}"))),
-        (None, None) => Some((Rule::RunDry, "it has not ended".to_owned())),
     };
     if let Some((rule, message)) = obstacle {
         verification.add_violation(rule, message);
@@ -147,9 +149,10 @@ pub fn covers_most_required_tests(
 /// When its log or its JUnit file cannot be read.
 pub fn read_certification_files(directory: &Path) -> Result<Evidence, InputError> {
     let list = Some(directory.join(REQUIRED_TESTS)).filter(|path| path.is_file());
-    let files = [E2E_LOG, JUNIT].map(|name| directory.join(name)).into_iter().chain(list);
+    let files: Vec<_> =
+        [E2E_LOG, JUNIT].map(|name| directory.join(name)).into_iter().chain(list).collect();
     let not_found = || InputError::Nothing { path: directory.display().to_string() };
-    input::collect(&Vec::from_iter(files))?.pop().ok_or_else(not_found)
+    input::collect(&files)?.pop().ok_or_else(not_found)
 }
 
 /// The verification request for commands that have no verification flags.
@@ -263,9 +266,9 @@ fn record_answers(run: &mut RunJson, answers: Vec<CertificationAnswer>) {
         if let Some(target) = target.filter(|target| !has_fixed_obstacle(run, target)) {
             run.not_certifiable.retain(|reason| !reason.is_about(target));
             let reason = format!("{}: {}", answer.headline(), answer.details.join("; "));
-            run.not_certifiable.extend(
-                (!answer.is_certifiable()).then(|| Remark::new(reason).about(&target.name)),
-            );
+            if !answer.is_certifiable() {
+                run.not_certifiable.push(Remark::new(reason).about(&target.name));
+            }
         }
         if answer.uses_suite_list {
             run.notes

@@ -86,18 +86,21 @@ fn is_portable(name: &str) -> bool {
 /// snapshot files are not in the ledger, so they keep their checksums, and damage stays detectable.
 pub(crate) fn remove_regenerated_checksums(dir_lock: &RunDirOwner, id: &str) -> io::Result<()> {
     let run_dir = dir_lock.path();
-    match Checksums::read(run_dir) {
-        Ok(mut checksums) if run_dir.ends_with(id) && !checksums.files.is_empty() => {
-            let keeps_checksum = |name: &str| {
-                is_essential_file(name)
-                    || [EXPECTED_JSON, SHARD_JSON, TRIAGE_JSON].contains(&name)
-                    || name.starts_with(SNAPSHOTS_DIR)
-            };
-            checksums.files.retain(|name, _| name != RUN_JSON && keeps_checksum(name));
-            write_checksum_file(run_dir, &checksums)
-        }
-        _ if run_dir.join(CHECKSUMS_FILE).exists() => fs::remove_file(run_dir.join(CHECKSUMS_FILE)),
-        _ => Ok(()),
+    if let Ok(mut checksums) = Checksums::read(run_dir)
+        && run_dir.ends_with(id)
+        && !checksums.files.is_empty()
+    {
+        let keeps_checksum = |name: &str| {
+            is_essential_file(name)
+                || [EXPECTED_JSON, SHARD_JSON, TRIAGE_JSON].contains(&name)
+                || name.starts_with(SNAPSHOTS_DIR)
+        };
+        checksums.files.retain(|name, _| name != RUN_JSON && keeps_checksum(name));
+        write_checksum_file(run_dir, &checksums)
+    } else if run_dir.join(CHECKSUMS_FILE).exists() {
+        fs::remove_file(run_dir.join(CHECKSUMS_FILE))
+    } else {
+        Ok(())
     }
 }
 

@@ -67,9 +67,12 @@ pub async fn update_triage_file(
         Some(client) if results.summary.ended.is_some() => RunRequest::fetch(client).await?,
         _ => None,
     };
-    let mut triage = match request.as_ref().filter(|_| previous.known_failures.is_none()) {
-        Some(request) => triage_results(results, &request.triage_criteria, &Notices::default())?,
-        None => Triage { repeated: repeat::failure_rates(results)?, ..previous.clone() },
+    let mut triage = if let Some(request) = &request
+        && previous.known_failures.is_none()
+    {
+        triage_results(results, &request.triage_criteria, &Notices::default())?
+    } else {
+        Triage { repeated: repeat::failure_rates(results)?, ..previous.clone() }
     };
     if let Some((client, request)) = service.zip(request.as_ref()) {
         crate::expected_results::write_record(dir_lock, request.expected_results())?;

@@ -131,7 +131,7 @@ impl<'a> Destination<'a> {
         if let Some(link) = target_dirs().find(|dir| dir.is_symlink()) {
             return Err(OutputError::Foreign(link).into());
         }
-        let names = Vec::from_iter(names_of(earlier));
+        let names: Vec<_> = names_of(earlier).collect();
         self.ensure_free(run, &names)?;
         for path in replaceable_entries(self.directory.path(), &names, spare.path())? {
             let removed =

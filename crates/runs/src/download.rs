@@ -107,7 +107,7 @@ impl<T: Part> Download<T> {
     /// When no server continues the download, or a file has changed since its first part was delivered.
     pub async fn message(&mut self) -> Result<Option<T>, Status> {
         let mut retries = 0;
-        let mut reason = None::<Status>;
+        let mut reason: Option<Status> = None;
         loop {
             let error = match self.next_new_message().await {
                 Ok(message) => return Ok(message),

@@ -63,7 +63,7 @@ pub fn new_record(
         known_failures_text: None,
         name: None,
         filters_digest: is_unmerged.then(|| hex::encode(filter_digest.finalize())),
-        pipeline: ci_pipeline_id().filter(|_| is_unmerged),
+        pipeline: if is_unmerged { ci_pipeline_id() } else { None },
         not_started_reason: None,
     }
 }

@@ -158,11 +158,10 @@ fn is_among_results(results_dir: &Path, run: &RunDirectory) -> bool {
 /// Whether this user has created `run` in the results directory, as opposed to copying or downloading it.
 pub fn was_created_here(results_dir: &Path, run: &str) -> Result<bool, Error> {
     let directory = find_run_directory(results_dir, Some(run))?;
-    let Some(origin) =
-        DirectoryIdentity::of(&directory).filter(|_| is_among_results(results_dir, &directory))
-    else {
+    let Some(origin) = DirectoryIdentity::of(&directory) else { return Ok(false) };
+    if !is_among_results(results_dir, &directory) {
         return Ok(false);
-    };
+    }
     Ok(RunRequest::load(&directory)?.is_some_and(|request| request.origin == Some(origin)))
 }
 
@@ -208,8 +207,10 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
 /// tool's files.
 pub fn has_results_without_ledger(location: &Location, run: Option<&str>) -> bool {
     let is_path = run.is_some_and(|run| Path::new(run).exists());
+    if location.endpoint.is_some() {
+        return is_path;
+    }
     match find_run_directory(location.results_dir(), run) {
-        _ if location.endpoint.is_some() => is_path,
         Ok(directory) => directory.run_json_path().is_file() && !directory.ledger().is_dir(),
         Err(_) => is_path,
     }

@@ -72,7 +72,10 @@ async fn publish_last_runs(
             Some(ending) => Ok(ending),
             None => read_ending(&client.with_run(row.run.clone())).await,
         };
-        match ending.inspect(|ending| endings.extend([(row.run.clone(), *ending)])) {
+        if let Ok(ending) = &ending {
+            endings.insert(row.run.clone(), *ending);
+        }
+        match ending {
             Ok(None) => continue,
             Ok(Some(ending)) => by_name.extend([(row.name.clone(), ending)]),
             Err(error) => {
@@ -91,9 +94,10 @@ async fn publish_last_runs(
 
 async fn read_ending(client: &RunClient) -> Result<Option<RunEnding>, Error> {
     let summary = fetch_summary(&client.results, &client.run).await?;
-    let Some(ended) = summary.ended.filter(|_| !summary.is_rerun_or_repeat()) else {
+    let Some(ended) = summary.ended else { return Ok(None) };
+    if summary.is_rerun_or_repeat() {
         return Ok(None);
-    };
+    }
     let exit_status = fetch_conclusion(client).await?.exit_status();
     Ok(Some(RunEnding { exit_status, ended_at: timestamp_from_go(&ended).0 / 1_000_000_000 }))
 }

@@ -63,7 +63,9 @@ pub fn rebuild_log_from_files(
         Some(name) => {
             let mut specs = BTreeSet::new();
             for_each_report(results_dir, run, &mut |_, spec, _| {
-                specs.extend(spec.is_spec().then(|| spec.id()))
+                if spec.is_spec() {
+                    specs.insert(spec.id());
+                }
             })?;
             let reported_names: BTreeSet<String> =
                 specs.iter().map(|spec| spec.text().to_owned()).collect();
@@ -132,10 +134,9 @@ fn test_lines(target: &str, test: &Test) -> Vec<String> {
         parts.extend(attempt.failures.iter().map(ToString::to_string));
         if let Some(AttemptText { log, .. }) = attempt.text.as_deref() {
             parts.push([&*log.before, &log.after].concat());
-            parts.extend(
-                (log.left_after > 0)
-                    .then(|| format!("… and {} more bytes in the file", log.left_after)),
-            );
+            if log.left_after > 0 {
+                parts.push(format!("… and {} more bytes in the file", log.left_after));
+            }
         }
     }
     let seconds = test.took.unwrap_or_default().as_secs_f64();

@@ -39,9 +39,9 @@ pub(super) fn add_to_summary(run: &mut RunJson, directory: &Path) {
         }
         (target.verdict, run.verdict) =
             (at_least_failed(target.verdict), at_least_failed(run.verdict));
-        let (process, output) = Default::default();
         let cluster = target.clusters.first().cloned().unwrap_or_default();
-        let failure = FailedProcessJson { process, cluster, reason, output };
+        let failure =
+            FailedProcessJson { process: String::new(), cluster, reason, output: String::new() };
         if !target.failed_processes.contains(&failure) {
             target.failed_processes.push(failure);
         }

@@ -56,9 +56,13 @@ pub fn write_html_report(
         }
     };
     let path = output.map_or(default_path, Path::to_owned);
-    match path.parent().zip(path.file_name()).filter(|_| foreign.is_some() && output.is_none()) {
-        Some((directory, name)) => OutputDir::new(directory).write(name, 0o666, html.as_bytes())?,
-        None => write_file(&path, html.as_bytes())?,
+    if foreign.is_some()
+        && output.is_none()
+        && let Some((directory, name)) = path.parent().zip(path.file_name())
+    {
+        OutputDir::new(directory).write(name, 0o666, html.as_bytes())?;
+    } else {
+        write_file(&path, html.as_bytes())?;
     }
     Ok(path)
 }

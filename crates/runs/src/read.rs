@@ -40,7 +40,7 @@ pub fn read_named_run(
 
 /// Sends the warnings of the reader as notices. Files that cannot be read come first.
 pub fn send_reader_warnings(warnings: &[Warning], notices: &Notices) {
-    let mut sorted = Vec::from_iter(warnings);
+    let mut sorted: Vec<_> = warnings.iter().collect();
     sorted.sort_by_key(|warning| !matches!(warning, Warning::Unreadable(_)));
     for warning in sorted.iter().take(MAX_WARNINGS) {
         notices.warn(format_error_chain(*warning));

@@ -72,8 +72,14 @@ impl ReportDir {
     /// Deletes old reports at the paths that this run will write to, so that they are not mistaken for this run's
     /// results. Without `spec`, the targets are unknown, and only the top-level JUnit file is deleted.
     pub fn delete_stale_reports(&self, spec: Option<&RunSpec>) -> Result<(), Error> {
+        if self.prefix.contains('/') {
+            return Ok(());
+        }
         let junit = junit_name(&self.prefix);
-        let mut paths = Vec::from_iter(spec.is_none().then(|| self.path.join(&junit)));
+        let mut paths = Vec::new();
+        if spec.is_none() {
+            paths.push(self.path.join(&junit));
+        }
         let targets = spec.map_or(&[][..], |spec| &spec.targets);
         for target in targets {
             let directory = self.target_dir(&target.dir_name, targets.len());
@@ -88,7 +94,7 @@ impl ReportDir {
             .iter()
             .filter_map(|path| resolve_regular_file(path))
             .filter(|path| path.is_file());
-        for path in files.filter(|_| !self.prefix.contains('/')) {
+        for path in files {
             fs::remove_file(&path)
                 .or_else(|_| fs::write(&path, ""))
                 .map_err(|error| write_error(&path, error))?;

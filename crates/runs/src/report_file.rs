@@ -120,7 +120,7 @@ pub fn write_matrix_junit(summary: &RunJson, run_dir: &Path) -> Result<(), Error
         source,
         dialect: source.dialect,
     });
-    let matrix_targets = Vec::from_iter(matrix_targets);
+    let matrix_targets: Vec<_> = matrix_targets.collect();
     write_file_with(&run_dir.join(MATRIX_JUNIT), |out| {
         matrix_junit(&matrix_targets, out).map_err(io::Error::other)
     })

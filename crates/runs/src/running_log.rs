@@ -40,7 +40,7 @@ impl RunningSpecs {
             .flat_map(|session| session.running.iter().map(|spec| (session.clone(), spec.clone())))
             .collect();
         if let Some(name) = filter.spec {
-            let list = SpecList::from_iter(specs.iter().map(|(_, running)| running.spec.as_str()));
+            let list: SpecList = specs.iter().map(|(_, running)| running.spec.as_str()).collect();
             let matching = list.resolve(name, NameSource::User);
             specs = matching.into_iter().map(|index| specs[index].clone()).collect();
         }
@@ -78,8 +78,10 @@ impl RunningSpecs {
         report: Result<Report, Status>,
     ) -> Vec<String> {
         let cluster = self.status.clusters.get(session.cluster.0 as usize);
-        let mut body =
-            Vec::from_iter(cluster.map(|cluster| format!("on cluster {}", cluster.name)));
+        let mut body = Vec::new();
+        if let Some(cluster) = cluster {
+            body.push(format!("on cluster {}", cluster.name));
+        }
         match report {
             Ok(report) => body.extend(progress_report_lines(&report)),
             Err(error) => body.push(format!("no step or output: {}", error.message())),
@@ -99,11 +101,15 @@ impl RunningSpecs {
 /// scroll it off the screen.
 fn progress_report_lines(report: &Report) -> Vec<String> {
     let Report { node, step, step_millis, location, details, output, is_output_cut } = report;
-    let mut lines =
-        Vec::from_iter(is_output_cut.then(|| "[earlier output is left out]".to_owned()));
+    let mut lines = Vec::new();
+    if *is_output_cut {
+        lines.push("[earlier output is left out]".to_owned());
+    }
     lines.push(output.clone());
     let time = short_duration(Duration::from_millis(*step_millis));
-    lines.extend((!step.is_empty()).then(|| format!("current step, for {time}: {step}")));
+    if !step.is_empty() {
+        lines.push(format!("current step, for {time}: {step}"));
+    }
     let at = if location.is_empty() { String::new() } else { format!(" at {location}") };
     lines.push(format!("in [{node}]{at}"));
     lines.extend(details.iter().cloned());

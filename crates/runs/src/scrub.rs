@@ -126,19 +126,16 @@ fn redact_summary(run: &RunDirectory, outcome: &mut ScrubOutcome) {
         return outcome.record(false, run.run_json_path());
     };
     let html_path = run.path().join(HTML_REPORT);
-    match read_limited(&html_path, MAX_HTML_BYTES).map(String::from_utf8) {
-        Ok(Ok(old)) => {
-            let new =
-                replacements.iter().fold(old.clone(), |text, (old, new)| text.replace(old, new));
-            if new != old {
-                outcome.record(
-                    !html_path.is_symlink() && write_file(&html_path, new.as_bytes()).is_ok(),
-                    html_path,
-                );
-            }
+    if let Ok(Ok(old)) = read_limited(&html_path, MAX_HTML_BYTES).map(String::from_utf8) {
+        let new = replacements.iter().fold(old.clone(), |text, (old, new)| text.replace(old, new));
+        if new != old {
+            outcome.record(
+                !html_path.is_symlink() && write_file(&html_path, new.as_bytes()).is_ok(),
+                html_path,
+            );
         }
-        _ if html_path.exists() => outcome.record(false, html_path),
-        _ => {}
+    } else if html_path.exists() {
+        outcome.record(false, html_path);
     }
     let file = run.run_json_path();
     let mut json = Vec::new();

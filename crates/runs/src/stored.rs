@@ -91,9 +91,11 @@ impl OfflineLedger {
         let path = directory.ledger();
         let disk = DiskStallMonitor::start(directory.path(), notices);
         // The storage engine writes even when only reading, so use a copy if the ledger must not be written.
-        let copy = (!dir_lock.has_lock() || !is_writable(&path))
-            .then(|| copy_ledger(&path))
-            .transpose()?;
+        let copy = if dir_lock.has_lock() && is_writable(&path) {
+            None
+        } else {
+            Some(copy_ledger(&path)?)
+        };
         let ledger = disk.open_ledger(copy.as_ref().map_or(&*path, TempDir::path)).await?;
         let Some(record) = ledger.run_record(&RunId(directory.name())) else {
             close_ledger(ledger).await;

@@ -45,7 +45,7 @@ pub(super) struct Batch {
 pub(super) fn plan(builds: impl Iterator<Item = Build>, is_allowed: bool) -> Vec<Batch> {
     let mut batches: Vec<Batch> = Vec::new();
     for build in builds {
-        let module = batchable_module(&build).filter(|_| is_allowed);
+        let module = if is_allowed { batchable_module(&build) } else { None };
         let name = go_binary_name(&build.package.directory);
         let is_of_module = |batch: &Batch| module.is_some() && batch.module == module;
         let has_room = |batch: &Batch| {
@@ -111,7 +111,7 @@ fn naming_directory(directory: &Path) -> &Path {
             && !number.starts_with('0')
             && number.bytes().all(|byte| byte.is_ascii_digit())
     });
-    directory.parent().filter(|_| is_major_version).unwrap_or(directory)
+    if is_major_version { directory.parent().unwrap_or(directory) } else { directory }
 }
 
 fn go_binary_name(directory: &Path) -> String {
@@ -125,7 +125,10 @@ impl Batch {
         command_line: &CommandLine,
         scratch_dir: &Path,
     ) -> Option<BatchCommand> {
-        let module = self.module.as_ref().filter(|_| self.builds.len() > 1)?;
+        if self.builds.len() <= 1 {
+            return None;
+        }
+        let module = self.module.as_ref()?;
         let directory = tempfile::tempdir_in(scratch_dir).ok()?;
         let mut go = go_command();
         go.current_dir(module).env("PWD", module);

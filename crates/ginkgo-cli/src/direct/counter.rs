@@ -44,7 +44,7 @@ impl GroupCounter {
         let (mut long_groups, short): (Vec<u32>, Vec<u32>) =
             (0..expected.len() as u32).partition(|index| expected[*index as usize] >= threshold);
         long_groups.sort_by_key(|index| Reverse(expected[*index as usize]));
-        let last_short_group = short.last().copied().filter(|_| !long_groups.is_empty());
+        let last_short_group = if long_groups.is_empty() { None } else { short.last().copied() };
         Self { processes, long_groups, last_short_group, ..Self::default() }
     }
 

@@ -85,8 +85,9 @@ impl OutputFilter {
     /// The length of the line's prefix that must not be escaped: a Go result prefix, or one of Ginkgo's GitHub
     /// commands. Zero if there is none.
     fn allowed_prefix_length(&self, line: &str) -> usize {
-        let commands = GITHUB_COMMANDS.iter().filter(|_| self.has_github_output);
+        let commands: &[&str] = if self.has_github_output { &GITHUB_COMMANDS } else { &[] };
         let rest = commands
+            .iter()
             .chain(&GO_RESULT_PREFIXES)
             .find_map(|prefix| line.trim_start().strip_prefix(prefix));
         rest.map_or(0, |rest| line.len() - rest.len())
@@ -105,7 +106,10 @@ impl OutputFilter {
         }
         let redactor = self.redactor.with_secrets(self.ci_masks().values());
         let cleaner = SecretCleaner::new(&redactor);
-        files.iter().filter(|_| !cleaner.has_no_secrets()).try_for_each(|(extension, path)| {
+        if cleaner.has_no_secrets() {
+            return Ok(());
+        }
+        files.iter().try_for_each(|(extension, path)| {
             write_creating_dirs(path, |out| {
                 let copied =
                     cleaner.copy_file(&format!("report.{extension}"), File::open(path)?, out)?;

@@ -102,21 +102,23 @@ pub(crate) async fn run(
     }) = &session_result
     {
         print_error(lost_process_messages.as_bytes());
-        for (format, path) in suite.report_paths().iter().filter(|_| *needs_report_files) {
-            format.write(path, report, *dialect)?;
+        if *needs_report_files {
+            for (format, path) in &suite.report_paths() {
+                format.write(path, report, *dialect)?;
+            }
         }
         shared.filter.redact_reports(suite)?;
         timings.iter().for_each(|timings| cache.save(TIMINGS_FILE, timings));
     }
-    match (failed_exit.filter(|_| has_succeeded != Some(false)), &session_result) {
-        (Some(exit), _) => cache.write_and_announce_html(
+    if let Some(exit) = failed_exit
+        && has_succeeded != Some(false)
+    {
+        cache.write_and_announce_html(
             &single_entry_report(false, exit.status, &exit.output, started_at.elapsed()),
             context,
-        ),
-        (None, Some(session_result)) => {
-            cache.write_and_announce_html(&session_result.report, context)
-        }
-        (None, None) => {}
+        );
+    } else if let Some(session_result) = &session_result {
+        cache.write_and_announce_html(&session_result.report, context);
     }
     Ok(SuiteExit {
         has_passed: failed_exit.is_none() && has_succeeded != Some(false),
@@ -146,8 +148,8 @@ async fn run_processes(
     let host = listener.local_addr().or_fail(ErrorKind::Environment)?;
     let skip_go_tests = skip_go_tests_argument(suite);
     for number in 1..=suite.processes {
-        let prepared =
-            prepare_command(suite, number, host, skip_go_tests.clone().filter(|_| number > 1));
+        let skip_go_tests = if number > 1 { skip_go_tests.clone() } else { None };
+        let prepared = prepare_command(suite, number, host, skip_go_tests);
         let (command, output) = prepared.or_fail(ErrorKind::Environment)?;
         commands.push(command);
         output_pipes.push(output);

@@ -309,7 +309,9 @@ impl ParallelSession {
         self.processes[index].specs.push(raw);
         if header.is_spec() {
             let spec = ListedSpec { header, raw: Bytes::new(), selected: true, questions: 0 };
-            if let Some(serial) = self.serial.as_mut().filter(|_| index == 0) {
+            if index == 0
+                && let Some(serial) = &mut self.serial
+            {
                 serial.push(spec);
             } else if let Some(group) = self.counter.confirm_current_group(index) {
                 self.groups.entry(group).or_default().push(spec);

@@ -62,7 +62,9 @@ fn add_to_store(
             log.release = release_of_suite(run_results, &cluster);
             import = store.add_run(&log, schedule);
         }
-        let import = import.inspect(|import| warn_about_unreadable_input(import, notices));
+        if let Ok(import) = &import {
+            warn_about_unreadable_input(import, notices);
+        }
         let reason = match (import, store.resolve_scope(None, Some(&log.run))) {
             // The log may have been deleted after an earlier call imported it.
             (Ok(_) | Err(StoreError::Read { .. } | StoreError::Empty(_)), Ok(scope)) => {

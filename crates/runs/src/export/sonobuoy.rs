@@ -56,15 +56,21 @@ pub fn sonobuoy_archive(
         name => name.to_owned(),
     };
     let user_plugin_names: Vec<_> = plugins.iter().map(name).collect();
-    let journals = first_snapshot.filter(|_| {
-        journals_as_plugin && !user_plugin_names.iter().any(|name| name == JOURNAL_PLUGIN)
-    });
-    let journals = journals.map(snapshots::node_journals).unwrap_or_default();
+    let exports_journals =
+        journals_as_plugin && !user_plugin_names.iter().any(|name| name == JOURNAL_PLUGIN);
+    let journals = match first_snapshot {
+        Some(snapshot) if exports_journals => snapshots::node_journals(snapshot),
+        _ => Vec::new(),
+    };
     let is_empty = suite_files.is_none() && plugins.is_empty();
-    let mut all_plugin_names =
-        Vec::from_iter((suite_files.is_some() || is_empty).then_some(E2E_PLUGIN));
+    let mut all_plugin_names = Vec::new();
+    if suite_files.is_some() || is_empty {
+        all_plugin_names.push(E2E_PLUGIN);
+    }
     all_plugin_names.extend(user_plugin_names.iter().map(String::as_str));
-    all_plugin_names.extend((!journals.is_empty()).then_some(JOURNAL_PLUGIN));
+    if !journals.is_empty() {
+        all_plugin_names.push(JOURNAL_PLUGIN);
+    }
 
     let pod_logs = format!("podlogs/{}", namespace.replace(['/', '.'], "-"));
     let file_name = format!("{}.tar.gz", target.dir);
@@ -74,7 +80,7 @@ pub fn sonobuoy_archive(
         .zip(std::path::absolute(&results.directory).ok())
         .is_some_and(|(output_dir, run_dir)| output_dir.starts_with(run_dir));
     fs::create_dir_all(output_dir).map_err(|error| write_error(output_dir, error))?;
-    let staging = (!is_among_results).then(|| private_temp_dir(output_dir)).transpose()?;
+    let staging = if is_among_results { None } else { Some(private_temp_dir(output_dir)?) };
     let staged = staging.as_ref().map(|staging| staging.path().join(&file_name));
     write_creating_dirs(staged.as_ref().unwrap_or(&path), |out| {
         let has_health =

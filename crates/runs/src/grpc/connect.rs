@@ -127,10 +127,11 @@ pub async fn coordinators(
 
 /// Fails if the coordinators that answer have different ledgers, because a failover would then change the history.
 async fn require_one_ledger(endpoints: &Endpoints) -> Result<(), Error> {
-    let servers = Vec::from_iter(endpoints.each_server());
+    let servers: Vec<_> = endpoints.each_server().collect();
     let difference = async || {
         let ledgers = join_all(servers.iter().map(ask_ledger)).await;
-        describe_different_ledgers(&Vec::from_iter(ledgers.into_iter().flatten()))
+        let ledgers: Vec<_> = ledgers.into_iter().flatten().collect();
+        describe_different_ledgers(&ledgers)
     };
     if difference().await.is_none() {
         return Ok(());

@@ -36,7 +36,11 @@ pub(super) fn load_report_data(path: &Path, notices: &Notices) -> Result<ReportI
         let evidence = all_evidence
             .iter()
             .find(|evidence| evidence.junit.is_some() && belongs_to_target(&evidence.place));
-        evidence.filter(|_| has_conformance_tests(target)).map(foreign_certification_section)
+        if has_conformance_tests(target) {
+            evidence.map(foreign_certification_section)
+        } else {
+            None
+        }
     });
     let certificates = certificates.collect();
     Ok(ReportInput { certificates, ..ReportInput::from_results(&path.to_string_lossy(), run) })

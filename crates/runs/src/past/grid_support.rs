@@ -58,7 +58,7 @@ pub fn warn_about_unused_notes(
 /// # Errors
 /// When there is none.
 pub fn select_runs_named(results: &mut Results, name: &str) -> Result<(), Error> {
-    let names = Vec::from_iter(results.run_names());
+    let names: Vec<_> = results.run_names().into_iter().collect();
     if !names.contains(&name) {
         let hint = if names.is_empty() {
             "only runs of Multibeam have names".to_owned()
@@ -80,8 +80,10 @@ pub fn ensure_filter_matches(
     results: &Results,
     filter: &GridQuery,
 ) -> Result<(), Error> {
+    if grid.series.is_empty() {
+        return Err(no_target_error(results, filter));
+    }
     match &filter.text {
-        _ if grid.series.is_empty() => Err(no_target_error(results, filter)),
         Some(text) if grid.series.iter().all(|series| series.tests.is_empty()) => {
             let message = format!("expected a part of the name of a test, got {text:?}");
             Err(Error::input(message).hint("`multibeam grid --json` lists all tests"))

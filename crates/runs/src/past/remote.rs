@@ -121,7 +121,9 @@ pub(super) async fn fetch_run_with_summary(
             return Ok((run, Some(error)));
         }
     };
-    if let Some(expected) = expected.filter(|_| !summary.is_rerun_or_repeat()) {
+    if let Some(expected) = expected
+        && !summary.is_rerun_or_repeat()
+    {
         // Services never check a `TestMain`.
         let unchecked = summary
             .targets

@@ -83,8 +83,8 @@ pub fn triage_results(
     notices: &Notices,
 ) -> Result<Triage, Error> {
     let mut triage = Triage { repeated: repeat::failure_rates(results)?, ..Triage::default() };
-    if let Some(expected) =
-        criteria.rerun.as_ref().filter(|_| results.summary.verdict <= Some(Verdict::Failed))
+    if let Some(expected) = &criteria.rerun
+        && results.summary.verdict <= Some(Verdict::Failed)
     {
         triage.problems = check_rerun(results, expected, notices)?;
     }
@@ -306,7 +306,9 @@ fn check_rerun(
             "this run has skipped {}",
             describe_failed_specs(&skipped.into_iter().collect::<Vec<_>>())
         ));
-        problems.extend((!has_result).then(|| Problem::new(ProblemKind::AllSkipped)));
+        if !has_result {
+            problems.push(Problem::new(ProblemKind::AllSkipped));
+        }
     }
     Ok(problems)
 }

@@ -48,15 +48,16 @@ pub(crate) enum RoundResult {
 pub(crate) fn round_results(report: &TargetSpecReport<'_>) -> BTreeMap<SpecId, RoundResult> {
     let mut results = BTreeMap::new();
     for spec in report.specs.iter().filter(|spec| spec.outcome != SpecDisposition::Unselected) {
-        let result = match spec.outcome {
-            _ if spec.report.is_flaked() => {
-                RoundResult::Failed("passed only in a further flake attempt".to_owned())
+        let result = if spec.report.is_flaked() {
+            RoundResult::Failed("passed only in a further flake attempt".to_owned())
+        } else {
+            match spec.outcome {
+                SpecDisposition::Passed => RoundResult::Passed,
+                outcome if outcome.is_failure() => {
+                    RoundResult::Failed(shorten_message(spec.report.failure_message.as_deref()))
+                }
+                _ => RoundResult::NoResult,
             }
-            SpecDisposition::Passed => RoundResult::Passed,
-            outcome if outcome.is_failure() => {
-                RoundResult::Failed(shorten_message(spec.report.failure_message.as_deref()))
-            }
-            _ => RoundResult::NoResult,
         };
         let worst = results.entry(spec.id.clone()).or_insert(RoundResult::NoResult);
         *worst = result.max(worst.clone());
@@ -73,9 +74,12 @@ pub(crate) fn failure_outside_specs(report: &TargetSpecReport<'_>) -> Option<Str
 
 /// Counts the results of each spec over all rounds, if the run has rounds. The highest rate of failure comes first.
 pub(crate) fn failure_rates(results: &RunResults) -> Result<Vec<PassFailTally>, Error> {
+    if !results.summary.is_repeated() {
+        return Ok(Vec::new());
+    }
     // Each tally is paired with the number of rounds that had a failure outside any spec.
     let mut by_spec: BTreeMap<(&str, SpecId), (PassFailTally, usize)> = BTreeMap::new();
-    for target in results.summary.targets.iter().filter(|_| results.summary.is_repeated()) {
+    for target in &results.summary.targets {
         let round = results.summary.target_round(target);
         let mut report = TargetSpecReport::read(results, target)?;
         if results.summary.is_cancelled_or_unfinished() {

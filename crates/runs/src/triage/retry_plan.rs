@@ -310,11 +310,16 @@ fn count_retries(
     for failed in &mut *failed_specs {
         for (other, target) in failed.other_clusters.iter_mut().zip(&mut cross_cluster_results) {
             let target_report = TargetSpecReport::read(results, target)?;
-            other.has_passed = match round_results(&target_report).remove(&failed.id) {
-                _ if was_interrupted(results, &target_report) => None,
-                Some(RoundResult::Failed(_)) => Some(false),
-                Some(RoundResult::Passed) if target.verdict == Some(Verdict::Passed) => Some(true),
-                _ => None,
+            other.has_passed = if was_interrupted(results, &target_report) {
+                None
+            } else {
+                match round_results(&target_report).remove(&failed.id) {
+                    Some(RoundResult::Failed(_)) => Some(false),
+                    Some(RoundResult::Passed) if target.verdict == Some(Verdict::Passed) => {
+                        Some(true)
+                    }
+                    _ => None,
+                }
             };
         }
     }
@@ -359,15 +364,19 @@ impl FailedSpec {
     fn describe_retries(&self, unfinished_reason: Option<UnfinishedReason>) -> String {
         let failed = self.tally.failures.len();
         let total = failed + self.tally.passed;
-        match unfinished_reason {
-            Some(reason) if total == 0 => format!("no result alone: {reason}"),
-            None if total == 0 => "no result alone: skipped or not started".to_owned(),
-            _ if failed == 0 => format!("passed alone, {total} of {total}"),
-            _ if failed == self.non_spec_failures => {
-                format!("its process failed in {failed} of {total} tries")
+        if total == 0 {
+            match unfinished_reason {
+                Some(reason) => format!("no result alone: {reason}"),
+                None => "no result alone: skipped or not started".to_owned(),
             }
-            _ if failed == total => self.consistent_failure_finding(total),
-            _ => format!("flaky alone, failed {failed} of {total}"),
+        } else if failed == 0 {
+            format!("passed alone, {total} of {total}")
+        } else if failed == self.non_spec_failures {
+            format!("its process failed in {failed} of {total} tries")
+        } else if failed == total {
+            self.consistent_failure_finding(total)
+        } else {
+            format!("flaky alone, failed {failed} of {total}")
         }
     }
 
@@ -382,8 +391,10 @@ impl FailedSpec {
         let failing = clusters_where(false);
         let original = &self.cluster;
         let retries = format!("{retries} of {retries}");
+        if passing.is_empty() && failing.is_empty() {
+            return format!("fails alone, {retries}");
+        }
         match (join_with_and(&passing), join_with_and(&failing)) {
-            _ if passing.is_empty() && failing.is_empty() => format!("fails alone, {retries}"),
             (_, failing) if passing.is_empty() => {
                 format!("fails everywhere: {retries} on {original}, and on {failing}")
             }
