@@ -65,7 +65,10 @@ pub async fn run_read_only_checks(
         match findings.find(|finding| finding.check == need.id && finding.severity <= min_severity)
         {
             Some(finding) => checkup.unmet.push(UnmetNeed::new(&need.id, &finding.what)),
-            None => checkup.met.extend(could_read_everything.then(|| need.id.clone())),
+            None if could_read_everything => {
+                checkup.met.insert(need.id.clone());
+            }
+            None => {}
         }
     }
     checkup
@@ -138,11 +141,14 @@ impl FinishedCheckup {
             let need = unmet.need()?;
             // A requirement with `protected_fields` is unmet if admission control mutates those fields. That is an error
             // only if specs are known to fail, because many clusters mutate pods in ways that no spec notices.
-            let severity = match need {
-                Need { only_explains: true, .. } => Severity::Info,
-                _ if need.protected_fields.is_empty() || !need.specs.is_empty() => Severity::Error,
-                Need { always_warns: true, .. } => Severity::Warning,
-                _ => Severity::Info,
+            let severity = if need.only_explains {
+                Severity::Info
+            } else if need.protected_fields.is_empty() || !need.specs.is_empty() {
+                Severity::Error
+            } else if need.always_warns {
+                Severity::Warning
+            } else {
+                Severity::Info
             };
             let node_suffix = if unmet.nodes.is_empty() {
                 String::new()
@@ -162,13 +168,13 @@ impl FinishedCheckup {
         let mut findings: Vec<_> = unmet.iter().filter_map(finding).collect();
         let has_fault =
             has_other_fault || findings.iter().any(|finding| finding.severity == Severity::Error);
-        if let Some(why) = unchecked.values().next().filter(|_| !has_fault) {
+        if !has_fault && let Some(why) = unchecked.values().next() {
             findings.push(Finding {
                 check: INCONCLUSIVE_PROBE_CHECK,
                 severity: Severity::Warning,
                 what: format!(
                     "these spec requirements were not checked: {}",
-                    abbreviated_list(&Vec::from_iter(unchecked.keys().cloned()))
+                    abbreviated_list(&unchecked.keys().cloned().collect::<Vec<_>>())
                 ),
                 why: format!("the probe may have missed a fault ({why})"),
                 todo: INCONCLUSIVE_PROBE_ADVICE.into(),

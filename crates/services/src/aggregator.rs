@@ -244,7 +244,8 @@ fn open_ledger(
         BootstrapMode::Founding(members) => Some(members),
         BootstrapMode::Joining => None,
     };
-    let named = founders.filter(|_| !settings.members.is_empty() || settings.address.is_some());
+    let are_named = !settings.members.is_empty() || settings.address.is_some();
+    let named = if are_named { founders } else { None };
     let MemberDirectory { store, identities, members } =
         MemberDirectory::open(&settings.data, &identity, founders, named)
             .or_fail(ErrorKind::Environment)?;

@@ -72,17 +72,15 @@ pub trait OrFailWithSource<T> {
 impl Error {
     /// An error of this kind.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        let (source, context, hints, findings, later, is_announced) = Default::default();
-        let message = message.into();
         Self(Box::new(Inner {
             kind,
-            message,
-            source,
-            context,
-            hints,
-            findings,
-            later_errors: later,
-            is_announced,
+            message: message.into(),
+            source: None,
+            context: None,
+            hints: Vec::new(),
+            findings: None,
+            later_errors: Vec::new(),
+            is_announced: false,
         }))
     }
 

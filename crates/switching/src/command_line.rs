@@ -72,7 +72,9 @@ async fn translate(
     match tool {
         Tool::Sonobuoy => sonobuoy(args, host).await.map_err(|refusal| {
             // The calling script may continue, and must not mistake the previous run's results for this run's.
-            refusal.run.inspect(|scope| forget_ended_run(scope, notices));
+            if let Some(scope) = &refusal.run {
+                forget_ended_run(scope, notices);
+            }
             refusal.error
         }),
         Tool::Hydrophone => hydrophone(args, &std::env::var("HOME").unwrap_or_default(), read_text),

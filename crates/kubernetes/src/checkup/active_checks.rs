@@ -218,7 +218,7 @@ impl<'a> CheckRunner<'a> {
         variables.set("IMAGE", &settings.image);
         variables.set("DOMAIN", &settings.domain);
         variables.set("NODES", &nodes.len().to_string());
-        let api_needs = Vec::from_iter(needs_in_scope(Scope::Api));
+        let api_needs: Vec<_> = needs_in_scope(Scope::Api).collect();
         if !self.set_up(&SETUP_STEPS.namespace, &api_needs, "", &mut variables).await {
             return Ok(());
         }
@@ -231,9 +231,10 @@ impl<'a> CheckRunner<'a> {
             variables.set("NODE", name);
             variables.set("INDEX", &index.to_string());
             variables.set("NEXT", &((index + 1) % nodes.len()).to_string());
-            let node_needs: Vec<_> = needs_in_scope(Scope::EachNode)
-                .chain(needs_in_scope(Scope::OneNode).filter(|_| index == 0))
-                .collect();
+            let mut node_needs: Vec<_> = needs_in_scope(Scope::EachNode).collect();
+            if index == 0 {
+                node_needs.extend(needs_in_scope(Scope::OneNode));
+            }
             let is_set_up = self.set_up(&SETUP_STEPS.node, &node_needs, name, &mut variables).await;
             self.pod_startup_time.get_or_init(|| self.started_at.elapsed());
             if is_set_up {

@@ -30,7 +30,8 @@ type PipeContent = Result<Vec<u8>, (io::ErrorKind, String)>;
 /// If it cannot be read, is too large, or is a pipe that does not end.
 pub(crate) fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     static PIPES: Mutex<BTreeMap<(u64, u64, PathBuf), PipeContent>> = Mutex::new(BTreeMap::new());
-    let (path, metadata) = (path.as_ref(), fs::metadata(&path)?);
+    let path = path.as_ref();
+    let metadata = fs::metadata(path)?;
     if metadata.is_file() {
         return read_at_most(File::open(path)?);
     }

@@ -159,11 +159,13 @@ impl ConnectionInfo {
             let reason = match io.kind() {
                 io::ErrorKind::ConnectionRefused => UnreachableReason::Refused,
                 io::ErrorKind::TimedOut => UnreachableReason::Timeout(self.connect_timeout),
-                // Errors of the resolver can be recognised only by their text.
-                _ if io.to_string().starts_with("failed to lookup address") => {
+                _ => {
+                    // Errors of the resolver can be recognised only by their text.
+                    if !io.to_string().starts_with("failed to lookup address") {
+                        return None;
+                    }
                     UnreachableReason::Dns
                 }
-                _ => return None,
             };
             return Some(self.unreachable_error(reason));
         }

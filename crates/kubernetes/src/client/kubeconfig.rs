@@ -255,7 +255,9 @@ impl ClusterAccess {
         let user = context.user.clone().filter(|user| !user.is_empty());
         kubeconfig.auth_infos.retain(|a| Some(&a.name) == user.as_ref());
         kubeconfig.auth_infos.truncate(1);
-        if let Some(user) = user.filter(|_| kubeconfig.auth_infos.is_empty()) {
+        if let Some(user) = user
+            && kubeconfig.auth_infos.is_empty()
+        {
             return Err(incomplete(format!("there is no user `{user}`")));
         }
         kubeconfig.current_context = Some(name.clone());

@@ -269,8 +269,8 @@ impl SessionManager {
     /// Gets fresh credentials. Rereads the kubeconfig, as kubectl does, because the user may have logged in again.
     async fn fetch_session(&self, previous: &Session) -> Result<Session, ClusterError> {
         if let Some((at, error)) = &*self.last_failure()
-            && let Some(error) =
-                error.clone_credentials_error().filter(|_| at.elapsed() < RENEWAL_PAUSE)
+            && at.elapsed() < RENEWAL_PAUSE
+            && let Some(error) = error.clone_credentials_error()
         {
             return Err(error);
         }

@@ -98,8 +98,12 @@ pub async fn scan_for_leftovers(
     });
     let tools = join_all(tools).await.into_iter().collect::<Result<Vec<_>, _>>()?;
     let with = |activity| tools.iter().filter(move |(_, _, pods)| pods.contains(&activity));
-    let with_results = with(PodActivity::HoldsResults).filter(|_| !trust_binary_name);
-    let mut scan = inventory.classify(&with_results.map(|(_, name, _)| *name).collect::<Vec<_>>());
+    let with_results = if trust_binary_name {
+        Vec::new()
+    } else {
+        with(PodActivity::HoldsResults).map(|(_, name, _)| *name).collect()
+    };
+    let mut scan = inventory.classify(&with_results);
     let active_tools = with(PodActivity::Runs)
         .map(|(tool, namespace, _)| format!("{tool} in the namespace {namespace}"));
     let lock_holder = lock_holder?.or(guests?).map(|holder| holder.identity);

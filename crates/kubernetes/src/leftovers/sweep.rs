@@ -33,7 +33,10 @@ pub async fn sweep(cluster: &Cluster, lock: Option<&RunLock>) -> Result<(), Clus
         Err(error) if error.is_denied_by_policy() => return Ok(()),
         namespaces => namespaces?,
     };
-    let company = match lock.filter(|_| !namespaces.is_empty()) {
+    if namespaces.is_empty() {
+        return Ok(());
+    }
+    let company = match lock {
         Some(lock) if lock.is_shared().await.is_ok_and(|is_shared| !is_shared) => Company::Nobody,
         Some(_) => Company::OwnRun,
         None => Company::Anybody,

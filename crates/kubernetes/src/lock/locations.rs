@@ -59,7 +59,10 @@ pub(super) async fn read(
             Err(error) => return Err(error),
         }
     }
-    refusal.filter(|_| locations.is_empty()).map_or(Ok(locations), Err)
+    match refusal {
+        Some(refusal) if locations.is_empty() => Err(refusal),
+        _ => Ok(locations),
+    }
 }
 
 async fn read_one(

@@ -132,11 +132,11 @@ fn daemon_set_facts(set: &Value) -> Vec<Fact> {
     let is_critical =
         pod["priorityClassName"].as_str().is_some_and(|class| class.starts_with("system-"));
     let is_system = is_critical || namespace.starts_with("kube-") || namespace.ends_with("-system");
+    if !is_system {
+        return Vec::new();
+    }
     let mut facts = Vec::new();
-    for container in json_items(&pod["containers"])
-        .iter()
-        .chain(json_items(&pod["initContainers"]))
-        .filter(|_| is_system)
+    for container in json_items(&pod["containers"]).iter().chain(json_items(&pod["initContainers"]))
     {
         facts.extend(container["image"].as_str().map(|image| ("system images", image.to_owned())));
         facts.extend(container_proxy_mode(container));

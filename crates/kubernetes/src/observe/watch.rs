@@ -145,8 +145,10 @@ async fn follow(
             // Error events and unparsable lines have no version.
             let next = object["metadata"]["resourceVersion"].as_str();
             *version = next.filter(|next| !next.is_empty()).map(str::to_owned);
+            if version.is_none() {
+                return Ok(());
+            }
             match event["type"].as_str() {
-                _ if version.is_none() => return Ok(()),
                 Some("ADDED" | "MODIFIED") => on_change(Change::Put(object)),
                 Some("DELETED") => on_change(Change::Deleted(object)),
                 _ => {}

@@ -176,10 +176,9 @@ impl PluginManifests {
                 Some(mount) => mount["mountPath"] = json!(RESULTS_DIR),
                 None => mounts.push(json!({"name": "results", "mountPath": RESULTS_DIR})),
             }
-            mounts.extend(
-                (!config_map.is_empty())
-                    .then(|| json!({"name": config_volume, "mountPath": CONFIG_DIR})),
-            );
+            if !config_map.is_empty() {
+                mounts.push(json!({"name": config_volume, "mountPath": CONFIG_DIR}));
+            }
         }
         containers.push(sidecar);
         if secret.is_some() {

@@ -153,12 +153,14 @@ impl<'a> PluginPod<'a> {
                     let stays_done = track_duration(&mut done_since, is_done) >= Some(DONE_DELAY);
                     let stays_failed = track_duration(&mut failed_since, failure.is_some())
                         >= Some(AFTER_FAILURE_TIMEOUT);
-                    match failure.filter(|_| !is_done) {
-                        Some(reason) if !is_running || stays_failed => {
-                            return Err(PluginPodError::Failed(reason));
-                        }
-                        _ if !is_running || stays_done => return Ok(()),
-                        _ => {}
+                    if let Some(reason) = failure
+                        && !is_done
+                        && (!is_running || stays_failed)
+                    {
+                        return Err(PluginPodError::Failed(reason));
+                    }
+                    if !is_running || stays_done {
+                        return Ok(());
                     }
                 }
             }
@@ -290,7 +292,8 @@ impl<'a> PluginPod<'a> {
     /// Fails if the node is deleted or not ready. The pod's status cannot show this, because pods on a lost node still
     /// appear as running for minutes.
     async fn check_node(&self, node: Option<&str>) -> Result<(), PluginPodError> {
-        let (Some(node), pods) = (node, &self.deployment.pods) else { return Ok(()) };
+        let Some(node) = node else { return Ok(()) };
+        let pods = &self.deployment.pods;
         let current = pods
             .with_error_context("read a node", Api::<Node>::all(pods.client()).get_opt(node))
             .await;

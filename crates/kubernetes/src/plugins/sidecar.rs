@@ -127,7 +127,7 @@ pub(super) fn parse_status(output: &[u8]) -> (bool, Option<String>) {
         (failed > 0).then(|| format!("{failed} failed")),
         (!msg.is_empty()).then(|| multibeam_text::shorten(&msg, 200).into_owned()),
     ];
-    let message = Vec::from_iter(parts.into_iter().flatten()).join(", ");
+    let message = parts.into_iter().flatten().collect::<Vec<_>>().join(", ");
     (first == "done", (!message.is_empty()).then_some(message))
 }
 

@@ -98,7 +98,7 @@ impl AggregatorGroup {
         let first_answers = try_join_all(members.iter_mut().map(Restoring::answer)).await?;
         let reached: BTreeSet<_> = first_answers.iter().map(|member| &member.node).collect();
         if !all.keys().eq(reached) || first_answers.iter().any(|member| member.members != all) {
-            let all = Vec::from_iter(all.into_values()).join(", ");
+            let all = all.into_values().collect::<Vec<_>>().join(", ");
             return Err(Error::input(format!(
                 "a restore needs exactly the members of one group: {all}"
             ))

@@ -125,8 +125,8 @@ pub(super) fn visit_archive_file(
             .map(|()| true)
             .map_err(|error| Error::input(path.display().to_string()).caused_by(error));
     }
-    let normalized = Path::new(name).components().filter(|part| *part != Component::CurDir);
-    let normalized = PathBuf::from_iter(normalized);
+    let normalized: PathBuf =
+        Path::new(name).components().filter(|part| *part != Component::CurDir).collect();
     each_file(archive, &mut |entry_name, content| {
         if exists || Path::new(entry_name) != normalized {
             return Ok(());

@@ -59,7 +59,7 @@ impl ClusterHealth {
             text += "Errors detected in files:\n";
         }
         for (kind, files) in &self.error_summary {
-            let mut files = Vec::from_iter(files);
+            let mut files: Vec<_> = files.iter().collect();
             files.sort_by_key(|(_, count)| Reverse(**count));
             let width = files.first().map_or(0, |(_, count)| count.to_string().len());
             let _ = writeln!(text, "{kind}:");

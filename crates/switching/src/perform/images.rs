@@ -48,7 +48,9 @@ pub(super) async fn run_task(
     let cache = cache::directory(notices);
     let pull_dir = cache.join("pulled").join(&release);
     let mut command = NativeCommand::new(&["images", "mirror", "--release", &release]);
-    command.words.extend(dry_run.then(|| "--dry-run".to_owned()));
+    if dry_run {
+        command.words.push("--dry-run".to_owned());
+    }
     // Like Docker, copy only this host's architecture.
     command.add_flag("platform", [platform()]);
     if pull_dir.is_dir() && task != ImagesTask::Pull {

@@ -47,7 +47,9 @@ pub(super) async fn show(
     if is_live {
         printer.announce(E2E_POD, E2E_PLUGIN, out)?;
         let mut command = run.native_command("logs");
-        command.words.extend(follow.then(|| "--follow".to_owned()));
+        if follow {
+            command.words.push("--follow".to_owned());
+        }
         if run_command(&command, Stdio::inherit()).await?.is_none() {
             return Ok(false);
         }

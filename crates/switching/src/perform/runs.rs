@@ -65,7 +65,9 @@ pub(super) async fn start(
     // `--detach` and `--results` are added after the echo.
     let is_dry_run = command.is_dry_run();
     let results = if is_dry_run { dry_runs_dir(notices) } else { run_link.results_dir.clone() };
-    command.words.extend(is_dry_run.then(|| "--detach".to_owned()));
+    if is_dry_run {
+        command.words.push("--detach".to_owned());
+    }
     echo_command(&command, notices);
     if !is_dry_run {
         command.words.push("--detach".to_owned());

@@ -295,7 +295,8 @@ fn table(status: &Status, show_all: bool) -> String {
         COMPLETE => "Sonobuoy has completed. Use `sonobuoy retrieve` to get results.",
         _ => "Sonobuoy has failed. You can see what happened with `sonobuoy logs`.",
     };
-    format!("{}\n{footer}\n", String::from_iter(rows.iter().map(line)))
+    let table: String = rows.iter().map(line).collect();
+    format!("{table}\n{footer}\n")
 }
 
 #[cfg(test)]

@@ -69,8 +69,10 @@ fn conformance_image(image: &str) -> Option<(&str, Option<String>)> {
 
 /// The text of the registry list that the value of its variable names in the definition's ConfigMap.
 fn repo_list<'a>(definition: &'a Value, name: &str, value: &str) -> Option<&'a str> {
-    let file =
-        value.strip_prefix(CONFIG_DIR)?.strip_prefix('/').filter(|_| name == REPO_LIST_ENV)?;
+    if name != REPO_LIST_ENV {
+        return None;
+    }
+    let file = value.strip_prefix(CONFIG_DIR)?.strip_prefix('/')?;
     definition["config-map"][file].as_str()
 }
 
@@ -208,7 +210,7 @@ pub(super) fn write_e2e(
         let args: Vec<_> = given.into_iter().chain(e2e.suite_args.clone()).collect();
         e2e.set_env(EXTRA_ARGS, args.join(&separator));
     }
-    let mut variables = Vec::from_iter(json_items(&definition["spec"]["env"]).iter().cloned());
+    let mut variables = json_items(&definition["spec"]["env"]).to_vec();
     for (name, value) in e2e.env {
         let variable = json!({"name": name, "value": value});
         match variables.iter_mut().find(|variable| variable["name"] == name) {
@@ -248,11 +250,12 @@ pub(super) fn journal_definition(image: Option<&str>) -> Value {
 /// Whether a definition that is named `systemd-logs` does nothing but collect journals, and then wait.
 pub(super) fn collects_journals(definition: &Value) -> bool {
     let container = &definition["spec"];
-    let words = json_items(&container["command"])
+    let words: Vec<_> = json_items(&container["command"])
         .iter()
         .chain(json_items(&container["args"]))
-        .map(json_str);
-    let ([script] | [_, "-c", script]) = Vec::from_iter(words)[..] else { return false };
+        .map(json_str)
+        .collect();
+    let ([script] | [_, "-c", script]) = words[..] else { return false };
     let only_waits = |step: &str| {
         let command = step.trim().trim_start_matches("do ").split(' ').next().unwrap_or_default();
         step.trim() == "while true" || ["", "echo", "sleep", "done"].contains(&command)

@@ -59,8 +59,15 @@ pub(super) fn parse_conformance_image(image: &str) -> Option<(&str, String)> {
 
 impl E2eSettings {
     pub(super) fn new(mode: Mode) -> Self {
-        let (env, release, registry, image, ginkgo_args, suite_args) = Default::default();
-        Self { mode, env, release, registry, image, ginkgo_args, suite_args }
+        Self {
+            mode,
+            env: BTreeMap::new(),
+            release: None,
+            registry: None,
+            image: None,
+            ginkgo_args: Vec::new(),
+            suite_args: Vec::new(),
+        }
     }
 
     /// The focus and the skip, each as one expression.
@@ -102,11 +109,17 @@ impl E2eSettings {
 
         let is_parallel = self.is_parallel();
         let parallel = self.take_env(PARALLEL).filter(|value| value != ANY_PARALLELISM);
-        let mut processes = parallel.filter(|_| !is_parallel).map(|other| {
-            if other.parse::<u32>().is_ok_and(|number| number > 0) { other } else { "1".to_owned() }
-        });
-        let mut args =
-            Vec::from_iter(self.take_env(PROVIDER).map(|name| format!("--provider={name}")));
+        let mut processes = match parallel {
+            Some(other) if !is_parallel => {
+                let is_number = other.parse::<u32>().is_ok_and(|number| number > 0);
+                Some(if is_number { other } else { "1".to_owned() })
+            }
+            _ => None,
+        };
+        let mut args = Vec::new();
+        if let Some(name) = self.take_env(PROVIDER) {
+            args.push(format!("--provider={name}"));
+        }
         for arg in &ginkgo_args {
             let arg = arg.trim_start_matches('-');
             match arg.split_once('=').unwrap_or((arg, "true")) {
@@ -127,7 +140,9 @@ impl E2eSettings {
         // counts as true.
         let has_dry_run_flag = take_switch(&mut args, &DRY_RUN_FLAGS) == Some(true);
         let is_dry_run = self.take_env(DRY_RUN).is_some() || has_dry_run_flag;
-        args.extend(is_dry_run.then(|| format!("--{}", DRY_RUN_FLAGS[0])));
+        if is_dry_run {
+            args.push(format!("--{}", DRY_RUN_FLAGS[0]));
+        }
 
         let mut command = NativeCommand::new(&["run"]);
         let is_filter = |arg: &String| {
@@ -173,7 +188,7 @@ impl E2eSettings {
         flags: &mut Flags,
     ) {
         let conformance_focus = Mode::CertifiedConformance.focus();
-        let non_empty = |value: String| Vec::from_iter((!value.is_empty()).then_some(value));
+        let non_empty = |value: String| if value.is_empty() { Vec::new() } else { vec![value] };
         let focus = self.env.remove(FOCUS).map_or_else(|| self.mode.focus(), non_empty);
         let mut skip = self.env.remove(SKIP).map_or_else(|| self.mode.skip(), non_empty);
         // This is the image's default focus.

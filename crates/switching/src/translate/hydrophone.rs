@@ -173,9 +173,12 @@ fn parse_e2e_settings(flags: &mut Flags) -> Result<E2eSettings, Error> {
             values.iter().flat_map(|value| split_csv(value)).filter(|item| !item.is_empty());
         // An item that is not a flag continues the previous value, which contained a comma.
         items.fold(Vec::<String>::new(), |mut args, item| {
-            match args.last_mut().filter(|_| !item.starts_with('-')) {
-                Some(last) => *last += &format!(",{item}"),
-                None => args.push(item),
+            if !item.starts_with('-')
+                && let Some(last) = args.last_mut()
+            {
+                *last += &format!(",{item}");
+            } else {
+                args.push(item);
             }
             args
         })

@@ -80,10 +80,14 @@ pub(super) fn read(text: &str, flags: &mut Flags) -> Result<(Config, Vec<PluginF
                     })?;
                 maps.insert(name, data.unwrap_or_default());
             }
-            _ if kind == "Namespace" || AGGREGATOR_KINDS.contains(&kind) && is_of_sonobuoy => {
+            _ => {
+                let has_no_effect =
+                    kind == "Namespace" || AGGREGATOR_KINDS.contains(&kind) && is_of_sonobuoy;
+                if !has_no_effect {
+                    return Err(other_object(kind, name));
+                }
                 flags.note_no_effect(format!("the {kind} {name}"));
             }
-            _ => return Err(other_object(kind, name)),
         }
     }
     let definitions = maps.remove(PLUGINS_MAP).ok_or_else(not_generated)?;

@@ -137,7 +137,9 @@ impl Setup {
             variables: Vec::new(),
             timeout_seconds: take_timeout(flags)?,
         };
-        journals.inspect(|journals| built_in::note_journal_settings(journals, flags));
+        if let Some(journals) = &journals {
+            built_in::note_journal_settings(journals, flags);
+        }
         setup.take_images(flags)?;
         setup.take_variables(flags, host)?;
         setup.place_suite(flags, host)?;

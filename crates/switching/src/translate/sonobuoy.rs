@@ -59,10 +59,10 @@ const SYNTAX: Syntax = Syntax {
         ("wait", WAIT_WITHOUT_VALUE),
     ],
     expand_short_flag: |positional, letter| {
-        let of_gen_plugin =
-            gen_plugin::long_name(letter).filter(|_| positional == ["gen", "plugin"]);
-        if of_gen_plugin.is_some() {
-            return of_gen_plugin;
+        if positional == ["gen", "plugin"]
+            && let Some(name) = gen_plugin::long_name(letter)
+        {
+            return Some(name);
         }
         Some(match (letter, positional.first().map(String::as_str)) {
             ('f', Some("logs")) => "follow",
@@ -227,7 +227,10 @@ fn scope_of_run(args: &[String]) -> Option<CurrentRunScope> {
             command = command.or(Some(arg.as_str()));
         }
     }
-    let mut flags = Flags::parse(&scope_args, &SYNTAX).ok().filter(|_| command == Some("run"))?;
+    if command != Some("run") {
+        return None;
+    }
+    let mut flags = Flags::parse(&scope_args, &SYNTAX).ok()?;
     Some(take_scope(&mut flags))
 }
 

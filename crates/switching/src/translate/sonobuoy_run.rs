@@ -95,14 +95,17 @@ pub(super) async fn translate_run(
             flags.notes.push(note.to_owned());
         }
         // The registry list also determines where the plugins' sidecar image is pulled from.
-        let env = Vec::from_iter(e2e.env.remove(REPO_LIST_ENV).map(|file| (REPO_LIST_ENV, file)));
+        let repo_list = e2e.env.remove(REPO_LIST_ENV);
+        let env = repo_list.into_iter().map(|file| (REPO_LIST_ENV, file)).collect();
         NativeCommand { env, ..NativeCommand::new(&["run"]) }
     };
     scope.add_cluster_flags(&mut command);
     if suite.is_some() && !command.suite_args.iter().any(|arg| flag_name(arg) == "ginkgo.timeout") {
         command.add_flag("timeout", &timeout);
     }
-    command.add_flag("plugin-timeout", timeout.filter(|_| !own.is_empty()));
+    if !own.is_empty() {
+        command.add_flag("plugin-timeout", timeout);
+    }
     for plugin in own {
         let path = plugin.path.map_or_else(
             || host.write_temporary(&plugin.definition.to_document().to_string()),
@@ -199,8 +202,12 @@ fn definitions(setup: Setup, host: &impl Host) -> Result<Vec<Value>, Error> {
         e2e.env.entry(name.to_owned()).or_insert_with(|| value.to_owned());
     }
     let mut plugins: Vec<_> = own.iter().map(|plugin| plugin.definition.to_document()).collect();
-    plugins.extend(suite.map(|suite| built_in::write_e2e(e2e, suite, host)).transpose()?);
-    plugins.extend(has_journals.then(|| built_in::journal_definition(journal_image.as_deref())));
+    if let Some(suite) = suite {
+        plugins.push(built_in::write_e2e(e2e, suite, host)?);
+    }
+    if has_journals {
+        plugins.push(built_in::journal_definition(journal_image.as_deref()));
+    }
     plugins.iter_mut().for_each(drop_empty);
     plugins.sort_by_key(|plugin| plugin["sonobuoy-config"]["plugin-name"].to_string());
     Ok(plugins)

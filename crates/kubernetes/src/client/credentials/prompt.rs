@@ -57,16 +57,15 @@ impl<'a> LoginPrompt<'a> {
         secrets: Vec<String>,
         awaits_login: &'a watch::Sender<bool>,
     ) -> Self {
-        let (bytes, shown, is_repeated, show_at, login_at) = Default::default();
         Self {
             label,
             secrets,
             awaits_login,
-            stderr: bytes,
-            handled_text: shown,
-            has_suppressed_text: is_repeated,
-            show_at,
-            login_at,
+            stderr: Vec::new(),
+            handled_text: String::new(),
+            has_suppressed_text: false,
+            show_at: None,
+            login_at: None,
         }
     }
 
@@ -79,7 +78,7 @@ impl<'a> LoginPrompt<'a> {
 
     /// When [`Self::handle_deadline`] has to be called.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        self.show_at.or(self.login_at.filter(|_| !self.awaits_login()))
+        if self.awaits_login() { self.show_at } else { self.show_at.or(self.login_at) }
     }
 
     /// At the `show_at` deadline, shows the pending output. At the `login_at` deadline, marks the plugin as awaiting a
@@ -146,7 +145,7 @@ fn check_and_mark_shown(text: &str) -> bool {
 /// Redacts the text and joins it into one line. Login URLs are kept, although their host names and parameters look like
 /// tokens.
 fn without_secrets(text: &str, secrets: &[String]) -> String {
-    let words = Vec::from_iter(text.split_inclusive(char::is_whitespace));
+    let words: Vec<_> = text.split_inclusive(char::is_whitespace).collect();
     let parts =
         words.chunk_by(|a, b| !is_login_url(a) && !is_login_url(b)).map(|part| match part {
             [address] if is_login_url(address) => address.trim_end().to_owned(),

@@ -55,7 +55,7 @@ impl PodView {
         let created = metadata.creation_timestamp.as_ref().map(|time| time.0);
         Self {
             ready,
-            starting_since: created.filter(|_| is_starting),
+            starting_since: if is_starting { created } else { None },
             changed_at: find("Ready").and_then(changed).or(created),
             unscheduled_reason: unscheduled.and_then(|condition| condition.message.clone()),
             has_controller: owners.iter().any(|owner| owner.controller == Some(true)),

@@ -119,16 +119,22 @@ impl<'a> StartupState<'a> {
         let usable = self.usable_node_count();
         let max_wait = self.user_flags.timeout.unwrap_or(WAIT_FOR_FIRST_NODE);
         let remaining = |node: &NodeView| {
-            let limit = match usable {
-                _ if node.taints.iter().any(|key| has_e2e_key_prefix(key)) => return None,
-                0 => return max_wait.checked_sub(waited),
-                _ if !self.may_recover(node) => {
-                    self.last_progress.map(|_| WAIT_FOR_UNKNOWN_TAINT)?
-                }
-                _ if !node.ready && node.changed_at.is_none() => return None,
-                _ if node.has_stopped_reporting => WAIT_FOR_UNRESPONSIVE_NODE,
-                1 => WAIT_FOR_SECOND_NODE,
-                _ => WAIT_FOR_OTHER_NODES_AND_PODS,
+            if node.taints.iter().any(|key| has_e2e_key_prefix(key)) {
+                return None;
+            }
+            if usable == 0 {
+                return max_wait.checked_sub(waited);
+            }
+            let limit = if !self.may_recover(node) {
+                self.last_progress.map(|_| WAIT_FOR_UNKNOWN_TAINT)?
+            } else if !node.ready && node.changed_at.is_none() {
+                return None;
+            } else if node.has_stopped_reporting {
+                WAIT_FOR_UNRESPONSIVE_NODE
+            } else if usable == 1 {
+                WAIT_FOR_SECOND_NODE
+            } else {
+                WAIT_FOR_OTHER_NODES_AND_PODS
             };
             // Whenever another node becomes usable, the cluster is making progress, so this node's wait restarts. That
             // does not apply if this node's kubelet has stopped reporting.
@@ -151,7 +157,10 @@ impl<'a> StartupState<'a> {
             return None;
         }
         let remaining = |pod: &'a PodView| {
-            let age = self.age(Some(pod.starting_since.filter(|_| !pod.is_terminated())?));
+            if pod.is_terminated() {
+                return None;
+            }
+            let age = self.age(Some(pod.starting_since?));
             let spent = age
                 .max(waited)
                 .min(self.last_progress.map_or(Duration::MAX, |at| self.age(Some(at))));
@@ -159,8 +168,10 @@ impl<'a> StartupState<'a> {
         };
         let (names, times): (Vec<String>, Vec<Duration>) =
             self.system_pods().filter_map(remaining).unzip();
-        let remaining =
-            times.into_iter().max().filter(|_| !self.user_flags_tolerate(names.len()))?;
+        let remaining = times.into_iter().max()?;
+        if self.user_flags_tolerate(names.len()) {
+            return None;
+        }
         Some(PendingStartup { description: abbreviated_list(&names), remaining })
     }
 
@@ -210,18 +221,18 @@ impl<'a> StartupState<'a> {
         if self.usable_node_count() == 0 {
             return Vec::new();
         }
-        let taints = self
-            .non_blocking_taints_flag()
-            .filter(|_| self.user_flags.non_blocking_taints.is_none());
-        let allowed = Some(self.allowed_not_ready())
-            .filter(|number| *number > 0 && self.user_flags.allowed_not_ready_nodes.is_none());
-        let allowed = allowed.map(|number| format!("--allowed-not-ready-nodes={number}"));
-        let no_wait = self.user_flags.min_startup_pods.is_none() && self.has_stranded_pods();
-        taints
-            .into_iter()
-            .chain(allowed)
-            .chain(no_wait.then(|| NO_WAIT_FOR_PODS.to_owned()))
-            .collect()
+        let mut flags = Vec::new();
+        if self.user_flags.non_blocking_taints.is_none() {
+            flags.extend(self.non_blocking_taints_flag());
+        }
+        let allowed = self.allowed_not_ready();
+        if allowed > 0 && self.user_flags.allowed_not_ready_nodes.is_none() {
+            flags.push(format!("--allowed-not-ready-nodes={allowed}"));
+        }
+        if self.user_flags.min_startup_pods.is_none() && self.has_stranded_pods() {
+            flags.push(NO_WAIT_FOR_PODS.to_owned());
+        }
+        flags
     }
 
     pub(super) fn usable_node_count(&self) -> usize {

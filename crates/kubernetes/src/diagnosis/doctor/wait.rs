@@ -49,16 +49,15 @@ pub async fn wait_for_cluster_startup<Notification: Future<Output = ()>>(
         let (nodes, pods, now) = match timeout(POLL_TIMEOUT, nodes_and_system_pods(cluster)).await {
             Ok(Ok(snapshot)) => snapshot,
             Ok(Err(error)) if !error.is_transient() => return StartupWaitResult::default(),
-            _ if failed_polls
-                >= if announced_deadline.is_some() {
+            _ => {
+                let max_failed_polls = if announced_deadline.is_some() {
                     MAX_FAILED_POLLS
                 } else {
                     MAX_FIRST_POLL_RETRIES
-                } =>
-            {
-                return StartupWaitResult::default();
-            }
-            _ => {
+                };
+                if failed_polls >= max_failed_polls {
+                    return StartupWaitResult::default();
+                }
                 failed_polls += 1;
                 sleep(POLL_INTERVAL).await;
                 continue;
@@ -87,8 +86,9 @@ pub async fn wait_for_cluster_startup<Notification: Future<Output = ()>>(
         }
         let mut flags = startup.suite_flags();
         let timed_out = announced_deadline.is_some() && startup.usable_node_count() == 0;
-        flags
-            .extend((timed_out && user_flags.timeout.is_none()).then(|| NO_SECOND_WAIT.to_owned()));
+        if timed_out && user_flags.timeout.is_none() {
+            flags.push(NO_SECOND_WAIT.to_owned());
+        }
         if let Some(reason) = startup.permanent_blocker() {
             notify(format!("cluster {name} is not ready: {reason}")).await;
         } else if timed_out {

@@ -54,7 +54,11 @@ impl<'a> SuiteHostCheck<'a> {
             let fix = "install the kubectl of the suite's release, name it with --kubectl-path in suite.args";
             findings.push(missing_command_finding(kubectl, "the specs that use kubectl fail", fix));
         }
-        findings.extend(self.missing_diff().filter(|_| is_selected("Kubectl diff")));
+        if let Some(finding) = self.missing_diff()
+            && is_selected("Kubectl diff")
+        {
+            findings.push(finding);
+        }
         findings
     }
 
@@ -85,9 +89,10 @@ impl<'a> SuiteHostCheck<'a> {
     pub async fn reads_personal_kuberc(&self) -> bool {
         let home = self.variable("HOME").map(PathBuf::from);
         let has_kuberc = home.is_some_and(|home| home.join(".kube/kuberc").exists());
-        let Some(kubectl) = self.find_command(self.kubectl()).filter(|_| has_kuberc) else {
+        if !has_kuberc {
             return false;
-        };
+        }
+        let Some(kubectl) = self.find_command(self.kubectl()) else { return false };
         let mut command = Command::new(kubectl);
         command.args(["version", "--client"]).envs(self.env).env("KUBERC", "off");
         let output =

@@ -293,8 +293,10 @@ impl ProbeRunner<'_> {
                 }
                 let refusal = Refusal::new(response.status, &status_message(&response.body));
                 let detail = refusal.quote(request);
+                if refusal.is_about_the_user() {
+                    return self.tracker().skip(path, &detail);
+                }
                 match refusal.status {
-                    _ if refusal.is_about_the_user() => return self.tracker().skip(path, &detail),
                     403..=405 if path.check == Check::Kubelet => {
                         return self.tracker().skip(path, &detail);
                     }

@@ -83,7 +83,7 @@ impl Inventory {
             spec_namespaces().filter_map(|namespace| namespace.metadata.uid.clone()).collect();
         let terminating = lists.namespaces.iter().filter_map(|Namespace { metadata, .. }| {
             let since = metadata.deletion_timestamp.as_ref()?.0;
-            metadata.uid.clone().filter(|_| now.duration_since(since) < DELETION_TIMEOUT)
+            if now.duration_since(since) < DELETION_TIMEOUT { metadata.uid.clone() } else { None }
         });
         let terminating = terminating.collect();
         let state = Snapshot::from_lists(lists);
@@ -198,7 +198,7 @@ impl Inventory {
         let creator = other.origin.creator.as_deref();
         let Some(tool) = Tool::from_object(other) else {
             let decision = self.decide_by_creator(&other.origin, other.third_party_writer.as_ref());
-            return decision.filter(|_| !other.has_kubelet);
+            return if other.has_kubelet { None } else { decision };
         };
         let belongs_to_tool = match tool {
             Tool::Multibeam => is_multibeam_run_object(&other.labels, &other.origin),
@@ -254,11 +254,12 @@ impl Inventory {
             let is_standard = key.split('/').next().is_some_and(|domain| {
                 domain.ends_with("kubernetes.io") || domain.ends_with("k8s.io")
             });
-            let decision =
-                match (decide_by_key(key, owner), by_owner(owner).filter(|_| !is_standard)) {
-                    (Some(RemovalDecision::Keep(_)) | None, Some(by_owner)) => Some(by_owner),
-                    (by_key, _) => by_key,
-                };
+            let decision = match (decide_by_key(key, owner), by_owner(owner)) {
+                (Some(RemovalDecision::Keep(_)) | None, Some(by_owner)) if !is_standard => {
+                    Some(by_owner)
+                }
+                (by_key, _) => by_key,
+            };
             let action = Action::RestoreLabel { node: node_name(), key: key.clone(), value: None };
             self.record_decision(scan, action, decision);
         }
@@ -274,7 +275,7 @@ impl Inventory {
             let action = Action::RemoveResource { node: node_name(), key: key.clone() };
             self.record_decision(scan, action, by_owner(Some(owner)));
         }
-        let owner = node.unschedulable_owner.as_deref().filter(|_| node.unschedulable);
+        let owner = if node.unschedulable { node.unschedulable_owner.as_deref() } else { None };
         self.record_decision(scan, Action::Uncordon { node: node_name() }, by_owner(owner));
     }
 

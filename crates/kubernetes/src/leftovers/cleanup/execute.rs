@@ -240,9 +240,9 @@ async fn remaining_objects(
             let blockers = deletion_blockers(&namespace);
             (namespace.metadata.uid.unwrap_or_default(), blockers)
         });
-    let mut remaining = BTreeMap::from_iter(namespaces.await?);
+    let mut remaining: BTreeMap<_, _> = namespaces.await?.into_iter().collect();
     let with_finalizers = |metadata: ObjectMeta| {
-        let blockers = Vec::from_iter(describe_finalizers(&metadata));
+        let blockers: Vec<_> = describe_finalizers(&metadata).into_iter().collect();
         (metadata.uid.unwrap_or_default(), blockers)
     };
     for step in terminating {

@@ -143,7 +143,8 @@ impl Plan {
             if is_in_baseline && !object.is_left_by_dead_process(scope) {
                 continue;
             }
-            let marks = object.marks.iter().filter(|_| object.creator_mark().is_some());
+            let marks =
+                if object.creator_mark().is_some() { &object.marks } else { &BTreeSet::new() };
             match decide_by_marks(marks, false, scope) {
                 CleanupDecision::Remove(why) => {
                     let action =
@@ -182,8 +183,10 @@ impl Plan {
                 continue;
             }
             let is_created_by_test_binary = object.creator.as_deref().is_some_and(is_test_binary);
+            if running_ids.contains(id) && !scope.alone {
+                continue;
+            }
             let evidence = match object.creator_mark() {
-                _ if running_ids.contains(id) && !scope.alone => continue,
                 Some(mark) if scope.dead.contains(&mark) => LeftoverEvidence::MadeBy(mark),
                 Some(mark) if scope.has_ended(&mark) => LeftoverEvidence::NewAndAlone,
                 None if is_created_by_test_binary && is_uuid(id) && dead_ids.contains(id) => {
@@ -211,7 +214,7 @@ impl Plan {
             if is_in_baseline && !is_leftover {
                 continue;
             }
-            let value = before.labels.get(key).filter(|_| !is_in_baseline).cloned();
+            let value = if is_in_baseline { None } else { before.labels.get(key).cloned() };
             let action = Action::RestoreLabel { node: name.to_owned(), key: key.clone(), value };
             match decide_by_owner(owner, is_key_added_by_spec(key, owner), scope) {
                 CleanupDecision::Remove(why) => self.add_step(action, why),
@@ -234,10 +237,14 @@ impl Plan {
                 continue;
             }
             let action = Action::RemoveTaint { node: name.to_owned(), taint: taint.clone() };
+            if !has_spec_name {
+                // Unless this process is alone, the taint may belong to a running one.
+                if scope.alone {
+                    self.keep(LeftoverKind::NodeTaint, &action.name(), None);
+                }
+                continue;
+            }
             match decide_by_owner(taints_owner, true, scope) {
-                // The taint may belong to a running process.
-                _ if !has_spec_name && !scope.alone => {}
-                _ if !has_spec_name => self.keep(LeftoverKind::NodeTaint, &action.name(), None),
                 CleanupDecision::Remove(why) => self.add_step(action, why),
                 CleanupDecision::MaybeInUse => {}
                 CleanupDecision::UnknownCreator => {

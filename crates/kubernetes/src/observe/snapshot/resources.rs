@@ -100,7 +100,7 @@ fn group_list(groups: &[ServedGroup]) -> Value {
         }).collect();
         json!({"name": name, "versions": versions, "preferredVersion": versions.first()})
     });
-    json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": Vec::from_iter(groups)})
+    json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups.collect::<Vec<_>>()})
 }
 
 /// Whether a kind is never saved: secrets and tokens of any group, and `events.k8s.io`, which duplicates the core
@@ -124,7 +124,10 @@ async fn save_kind(
     let mut count = 0;
     let save_object = |mut object: Value| {
         count += 1;
-        let Some(fields) = object.as_object_mut().filter(|_| write_result.is_ok()) else { return };
+        if write_result.is_err() {
+            return;
+        }
+        let Some(fields) = object.as_object_mut() else { return };
         fields.insert("apiVersion".to_owned(), kind.api_version.clone().into());
         fields.insert("kind".to_owned(), kind.kind.clone().into());
         // Collect the names before masking, which may mistake them for tokens. Later requests need the real names.

@@ -115,9 +115,8 @@ impl ClusterChecker<'_> {
             .iter()
             .partition(|hook| hook.backend.as_ref().is_some_and(is_dead));
         let names = |hooks: Vec<&super::super::webhook::BlockingWebhook>| {
-            Vec::from_iter(
-                hooks.iter().map(|hook| hook.configuration.clone()).collect::<BTreeSet<_>>(),
-            )
+            let names: BTreeSet<_> = hooks.iter().map(|hook| hook.configuration.clone()).collect();
+            names.into_iter().collect::<Vec<_>>()
         };
         let dead = names(dead);
         let alive = names(alive);
