@@ -120,11 +120,10 @@ pub fn explain_failure(
     }
     let cause_from_message = signature
         .map(|signature| cause_with_title((signature.title, signature.advice), String::new(), ""));
-    let Some(observed) =
-        observed.filter(|_| !signature.is_some_and(FailureSignature::is_control_plane_outage))
-    else {
+    if signature.is_some_and(FailureSignature::is_control_plane_outage) {
         return cause_from_message;
-    };
+    }
+    let Some(observed) = observed else { return cause_from_message };
     let applies = |unmet: &UnmetNeed| {
         is_kubernetes || unmet.need().is_some_and(|requirement| !requirement.kubernetes_only)
     };
@@ -230,7 +229,7 @@ pub fn find_infrastructure_cause(
 ) -> Option<ProvenCause> {
     let timed_out = TIMEOUT_MESSAGE.is_match(failure.message);
     let may_be_unreachable = timed_out || probe_faults::is_about_network(failure.message);
-    let lost_node = lost_node(failure, spec, cluster).filter(|_| may_be_unreachable);
+    let lost_node = if may_be_unreachable { lost_node(failure, spec, cluster) } else { None };
     for obstacle in &spec.obstacles {
         let pod = obstacle.object.strip_prefix("pod ");
         let is_named = pod.is_some_and(|pod| failure.message.contains(&format!("\"{pod}\"")));
@@ -310,7 +309,7 @@ pub fn is_admission_spec(spec: &str) -> bool {
 }
 
 fn cause_with_title((title, advice): TitleAndAdvice, proof: String, node: &str) -> ProvenCause {
-    let nodes = Vec::from_iter((!node.is_empty()).then(|| node.to_owned()));
+    let nodes = if node.is_empty() { Vec::new() } else { vec![node.to_owned()] };
     ProvenCause {
         key: title.to_owned(),
         title: title.to_owned(),

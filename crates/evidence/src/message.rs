@@ -85,9 +85,10 @@ fn condense_yaml(object: &[&str]) -> Vec<String> {
 }
 
 fn condense_go_value(line: &str) -> String {
-    let Some(start) = line.find("ObjectMeta:").filter(|_| line.contains("ManagedFields:")) else {
+    if !line.contains("ManagedFields:") {
         return line.to_owned();
-    };
+    }
+    let Some(start) = line.find("ObjectMeta:") else { return line.to_owned() };
     let mut kept: Vec<&str> = Vec::new();
     for field in GO_FIELD.find_iter(&line[start..]).map(|matched| matched.as_str()) {
         if kept.len() < MAX_LINES && !kept.contains(&field) {

@@ -129,8 +129,10 @@ fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, Str
         return Some(obstacle);
     }
     if phase == "Running" {
-        let unhealthy = events.iter().rfind(|event| event["reason"] == "Unhealthy");
-        let unhealthy = unhealthy.filter(|_| status_condition(pod, "Ready")["status"] != "True")?;
+        if status_condition(pod, "Ready")["status"] == "True" {
+            return None;
+        }
+        let unhealthy = events.iter().rfind(|event| event["reason"] == "Unhealthy")?;
         return Some((Kind::NotReady, json_str(&unhealthy["message"]).to_owned()));
     }
     // The kubelet's latest event about the pod.

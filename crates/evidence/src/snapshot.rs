@@ -76,7 +76,9 @@ impl Snapshot {
             let restarts: u64 = container_statuses(pod)
                 .filter_map(|status| status["restartCount"].as_u64())
                 .fold(0, u64::saturating_add);
-            parts.extend((restarts > 0).then(|| count(restarts as usize, "restart")));
+            if restarts > 0 {
+                parts.push(count(restarts as usize, "restart"));
+            }
             let node = json_str(&pod["spec"]["nodeName"]).to_owned();
             Pod { name: name(pod).to_owned(), node, state: parts.join(", ") }
         };

@@ -117,17 +117,18 @@ impl Store {
         let owned = || self.namespaces.iter().filter(|(_, namespace)| namespace.owner == owner);
         let oldest =
             owned().min_by_key(|(_, namespace)| namespace.first_seen).map(|(name, _)| name.clone());
-        if let Some(oldest) = oldest.filter(|_| owned().count() >= MAX_NAMESPACES) {
+        if let Some(oldest) = oldest
+            && owned().count() >= MAX_NAMESPACES
+        {
             self.namespaces.remove(&oldest);
         }
         let owner = owner.to_owned();
-        let (objects, bytes) = Default::default();
         let entry = Namespace {
             owner,
             first_seen: now,
             deleted_at: None,
-            objects,
-            bytes,
+            objects: BTreeMap::new(),
+            bytes: BTreeMap::new(),
             is_truncated: false,
         };
         self.namespaces.insert(namespace_name.to_owned(), entry);
@@ -141,20 +142,18 @@ impl Store {
         let namespace_name = json_str(&object["metadata"]["namespace"]);
         let object_name = name(&object);
         self.mark_seen(resource, namespace_name, object_name);
-        match resource {
-            Resource::Nodes => self.system.put_node(&object, now),
-            _ if is_deleted(&object) => self.remove(resource, namespace_name, object_name, now),
-            Resource::Pods if namespace_name == SYSTEM_NAMESPACE => {
-                self.system.put_pod(&object, now)
-            }
-            _ if self.namespaces.contains_key(namespace_name) => {
-                self.cache_object(resource, object, now)
-            }
-            _ => {
-                self.pending.push_back((resource, object));
-                if self.pending.len() > MAX_PENDING_OBJECTS {
-                    self.pending.pop_front();
-                }
+        if resource == Resource::Nodes {
+            self.system.put_node(&object, now);
+        } else if is_deleted(&object) {
+            self.remove(resource, namespace_name, object_name, now);
+        } else if resource == Resource::Pods && namespace_name == SYSTEM_NAMESPACE {
+            self.system.put_pod(&object, now);
+        } else if self.namespaces.contains_key(namespace_name) {
+            self.cache_object(resource, object, now);
+        } else {
+            self.pending.push_back((resource, object));
+            if self.pending.len() > MAX_PENDING_OBJECTS {
+                self.pending.pop_front();
             }
         }
     }

@@ -91,18 +91,11 @@ pub(crate) async fn extract_binaries(
     progress(SuiteFetchProgress::Unpacking);
     fs::create_dir(output_dir).map_err(ImageError::writing(output_dir))?;
     for (binary, path) in binaries {
-        match find(&listings, &path)? {
-            FileLookup::Found(layer, entry_index) => {
-                extract_executable(
-                    name,
-                    blobs[layer].clone(),
-                    entry_index,
-                    output_dir.join(binary),
-                )
+        if let FileLookup::Found(layer, entry_index) = find(&listings, &path)? {
+            extract_executable(name, blobs[layer].clone(), entry_index, output_dir.join(binary))
                 .await?;
-            }
-            _ if binary == E2E_TEST => return Err(ImageError::NoSuite(name.to_owned())),
-            _ => {}
+        } else if binary == E2E_TEST {
+            return Err(ImageError::NoSuite(name.to_owned()));
         }
     }
     Ok(())

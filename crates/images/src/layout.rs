@@ -146,7 +146,8 @@ impl ImageLayout {
         if names.iter().any(|name| possible_suite_tag(name).is_some()) {
             names.retain(|name| possible_suite_tag(name).is_some());
         }
-        let hint = match Vec::from_iter(names.into_iter().cloned()).as_slice() {
+        let names: Vec<_> = names.into_iter().cloned().collect();
+        let hint = match names.as_slice() {
             [] => "its images have no names".to_owned(),
             names if names.len() > MAX_SUGGESTIONS => {
                 format!("it has {} other images", self.images.len())

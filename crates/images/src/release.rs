@@ -9,7 +9,10 @@ pub(crate) use multibeam_text::release::Tag as Release;
 /// The release that the tag of an image stands for. Vendors add suffixes, as in `v1.36.2-acme.1` and `v1.36.2_acme.1`.
 pub(crate) fn release_from_tag(tag: &str) -> Option<Release> {
     let is_tag = tag.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
-    Release::parse_exact(&upstream_release(&tag.replace('_', "+")).filter(|_| is_tag)?)
+    if !is_tag {
+        return None;
+    }
+    Release::parse_exact(&upstream_release(&tag.replace('_', "+"))?)
 }
 
 /// Chooses the candidate with the `requested` tag, or else the highest-numbered vendor build of that release. Among
@@ -34,16 +37,15 @@ pub(crate) fn nearest_releases(requested: Release, tags: &[String], limit: usize
     let mut available: Vec<Release> = tags.iter().filter_map(|tag| release_from_tag(tag)).collect();
     available.sort_by_key(|available| {
         let [candidate, target] = [*available, requested].map(|tag| tag.release);
-        let is_same_minor = candidate.minor == target.minor;
+        let patch_distance = match (candidate.patch, target.patch) {
+            (Some(a), Some(b)) if candidate.minor == target.minor => a.abs_diff(b),
+            _ => 0,
+        };
         (
             candidate.minor.major.abs_diff(target.minor.major),
             candidate.minor.minor.abs_diff(target.minor.minor),
             !available.is_final() && requested.is_final(),
-            candidate
-                .patch
-                .zip(target.patch)
-                .filter(|_| is_same_minor)
-                .map_or(0, |(a, b)| a.abs_diff(b)),
+            patch_distance,
             Reverse(*available),
         )
     });

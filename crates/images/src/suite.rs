@@ -56,7 +56,7 @@ pub async fn fetch_current_suite(
     let (mut name, mut key) = name_and_cache_key(source, release)?;
     let is_mirror =
         matches!(source, SuiteSource::Registry(registry) if registry != names::OFFICIAL_REGISTRY);
-    if let Some(dir) = cache.by_name(&key).filter(|_| !is_mirror) {
+    if !is_mirror && let Some(dir) = cache.by_name(&key) {
         return Ok(suite_files_in(&dir, name, true));
     }
     progress(SuiteFetchProgress::Looking);
@@ -172,8 +172,11 @@ pub async fn fallback_patch_release(
     version: &ClusterVersion,
     cache: &Path,
 ) -> Result<Option<Release>, ImageError> {
+    if binaries_dir(source).is_some() {
+        return Ok(None);
+    }
     let has_exact_version = version.tag().is_some();
-    let suite_release = version.suite_release().filter(|_| binaries_dir(source).is_none());
+    let suite_release = version.suite_release();
     let Some((suite_release, requested)) =
         suite_release.as_deref().zip(suite_release.as_deref().and_then(release_from_tag))
     else {
@@ -222,10 +225,10 @@ pub fn suite_image_name(
 ) -> Result<String, ImageError> {
     match source {
         SuiteSource::Registry(registry) => Ok(names::conformance_image_name(registry, tag)),
-        _ if binaries_dir(source).is_some() => {
-            Ok(names::conformance_image_name(names::OFFICIAL_REGISTRY, tag))
-        }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
+            if binaries_dir(source).is_some() {
+                return Ok(names::conformance_image_name(names::OFFICIAL_REGISTRY, tag));
+            }
             let scratch = LockedTempDir::new(&cache.join("mirror"))?;
             Ok(ImageLayout::open(path, scratch.path())?.find_conformance_image(tag)?.0)
         }

@@ -75,7 +75,7 @@ pub fn changed_fields(request: &Value, response: &Value) -> Vec<AdmissionChange>
 /// The needs (the cluster requirements in [`NEEDS`]) that are violated by admission's changes to an object. `object` is
 /// a description such as `pod web`.
 pub fn unmet_needs(object: &str, changes: &[AdmissionChange]) -> Vec<UnmetNeed> {
-    let mut remaining = Vec::from_iter(changes);
+    let mut remaining: Vec<_> = changes.iter().collect();
     let mut violations = Vec::new();
     for need in NEEDS.iter() {
         let matching: Vec<_> = remaining
@@ -104,7 +104,8 @@ impl AdmissionChange {
         let field = self.field.as_str();
         let item = field.strip_suffix(']').and_then(|field| Some(field.rsplit_once('[')?.1));
         let key = || field.strip_prefix("metadata.")?.split_once('.').map(|(_, key)| key);
-        item.or_else(key).or(self.value.as_deref().filter(|_| field.ends_with(".image")))
+        let image = if field.ends_with(".image") { self.value.as_deref() } else { None };
+        item.or_else(key).or(image)
     }
 
     fn describe(&self) -> String {
@@ -220,5 +221,6 @@ fn record_change(field: String, value: Option<&Value>, changes: &mut Vec<Admissi
         }
     };
     let is_private = field.contains(".env") || field.contains(".annotations.");
-    changes.push(AdmissionChange { value: value.filter(|_| !is_private).map(display), field });
+    let value = if is_private { None } else { value.map(display) };
+    changes.push(AdmissionChange { value, field });
 }

@@ -56,13 +56,13 @@ pub(crate) fn fault_kind(observations: &Observations, observed: &Observation) ->
 
 fn start_fault(text: &str) -> FaultKind {
     let (reason, message) = text.split_once(':').unwrap_or((text, ""));
+    if reason == "NodeNotReady" {
+        return FaultKind::Kubelet;
+    }
+    if ContainerWaitReason::from_reason(reason).lacks_image() || message.contains("pull image") {
+        return FaultKind::Image;
+    }
     match reason {
-        "NodeNotReady" => FaultKind::Kubelet,
-        _ if ContainerWaitReason::from_reason(reason).lacks_image()
-            || message.contains("pull image") =>
-        {
-            FaultKind::Image
-        }
         NO_SANDBOX if lacks_sandbox_image(message) => FaultKind::Image,
         NO_SANDBOX => FaultKind::PodSandbox,
         _ => FaultKind::PodStart,
@@ -162,7 +162,7 @@ fn direct_cause<'a>(
             let is_from_client = |path: &CheckPath| path.from == *from;
             let dns = |outcome| observations.find(Check::Dns, outcome, is_from_client);
             let got_no_answer = !observed.said.starts_with(WRONG_ANSWER);
-            let network = || failure_involving(Check::Tcp, from).filter(|_| got_no_answer);
+            let network = || if got_no_answer { failure_involving(Check::Tcp, from) } else { None };
             dns(Outcome::Failed).or_else(|| dns(Outcome::Open)).or_else(network)
         }
         _ => None,

@@ -104,22 +104,21 @@ fn build_fault(
         describe_consequence(*kind, &FaultLocation::new(observations, failures))
     });
     let is_minor = secondary_family.is_some() || kind == FaultKind::Hairpin;
-    let specs = match kind.affected_specs() {
-        _ if is_minor => "no conformance spec needs this".to_owned(),
-        Some(affected) => {
-            let mut names = Vec::new();
-            let others =
-                consequence_kinds.iter().filter_map(|kind| kind.affected_specs()).flatten();
-            for (name, _) in affected.iter().chain(others) {
-                if !names.contains(name) {
-                    names.push(*name);
-                }
+    let specs = if is_minor {
+        "no conformance spec needs this".to_owned()
+    } else if let Some(affected) = kind.affected_specs() {
+        let mut names = Vec::new();
+        let others = consequence_kinds.iter().filter_map(|kind| kind.affected_specs()).flatten();
+        for (name, _) in affected.iter().chain(others) {
+            if !names.contains(name) {
+                names.push(*name);
             }
-            let is_certain = location.nodes.is_empty() || kind == FaultKind::NodePorts;
-            let condition = if is_certain { "" } else { " if their pods are there" };
-            format!("the specs of {} fail{condition}", join_with_and(&names))
         }
-        None => describe_affected_specs(kind, &location),
+        let is_certain = location.nodes.is_empty() || kind == FaultKind::NodePorts;
+        let condition = if is_certain { "" } else { " if their pods are there" };
+        format!("the specs of {} fail{condition}", join_with_and(&names))
+    } else {
+        describe_affected_specs(kind, &location)
     };
     let family_prefix =
         secondary_family.map(|family| format!("over {family:?}, ")).unwrap_or_default();
@@ -157,11 +156,11 @@ fn describe_evidence(
     let mut parts = vec![most_detailed.said.as_str()];
     let other_request =
         failures.iter().find(|failure| failure.path.check != most_detailed.path.check);
-    parts.extend(
-        other_request
-            .filter(|_| kind == FaultKind::KubeletAccess)
-            .map(|failure| failure.said.as_str()),
-    );
+    if kind == FaultKind::KubeletAccess
+        && let Some(failure) = other_request
+    {
+        parts.push(failure.said.as_str());
+    }
     parts.dedup();
     parts.extend(last_hop(failures).map(|hop| match hop {
         Hop::ApiServer => "the last hop that answers is the API server",

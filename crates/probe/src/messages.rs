@@ -75,7 +75,7 @@ impl FaultLocation {
         Self {
             nodes,
             node_list,
-            pairs: abbreviated_list(&Vec::from_iter(paths().map(format_pair))),
+            pairs: abbreviated_list(&paths().map(format_pair).collect::<Vec<_>>()),
         }
     }
 }
@@ -105,7 +105,7 @@ pub(crate) fn describe_fault(
                 Check::Endpoints => "EndpointSlices",
                 _ => &failure.path.to,
             });
-            let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
+            let names: Vec<_> = names.collect::<BTreeSet<_>>().into_iter().collect();
             format!("controllers do not act on {}", join_with_and(&names))
         }
         FaultKind::Kubelet => format!("the kubelet starts no pods on {nodes}"),

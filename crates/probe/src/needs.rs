@@ -221,7 +221,7 @@ pub fn find_root<'a>(
 impl UnmetNeed {
     /// Creates an entry for the need `id`, with the proof shortened to one line.
     pub fn new(id: &str, proof: &str) -> Self {
-        let line = Vec::from_iter(proof.split_whitespace()).join(" ");
+        let line = proof.split_whitespace().collect::<Vec<_>>().join(" ");
         let proof = shorten(&sanitize_line(&line), MAX_PROOF_CHARS).into_owned();
         Self { need_id: id.to_owned(), proof, ..Self::default() }
     }

@@ -112,8 +112,8 @@ impl PodStartState {
 /// Why a running pod is not ready, if its probe fails again and again.
 pub(crate) fn readiness_failure_message(pod: &Value, events: &[Value]) -> Option<String> {
     let failures = events_of(pod, events, "Unhealthy");
-    failures
-        .last()
-        .filter(|_| occurrence_count(&failures) >= MIN_FAILED_PROBES)
-        .map(|last| reason_and_message(last))
+    if occurrence_count(&failures) < MIN_FAILED_PROBES {
+        return None;
+    }
+    failures.last().map(|last| reason_and_message(last))
 }

@@ -72,11 +72,13 @@ impl Command {
     fn evaluate(&self, status: u8, output: &str) -> CommandResult {
         let is_expected = |expected: &String| output.split(' ').any(|word| word == expected);
         let is_dig = self.line.starts_with("ask");
+        if matches!(status, 126 | 127) {
+            return CommandResult::Unavailable(output.to_owned());
+        }
+        if self.expected.as_ref().is_some_and(is_expected) {
+            return CommandResult::Passed(String::new());
+        }
         match status {
-            126 | 127 => CommandResult::Unavailable(output.to_owned()),
-            _ if self.expected.as_ref().is_some_and(is_expected) => {
-                CommandResult::Passed(String::new())
-            }
             0 if self.expected.is_none() && is_dig => CommandResult::Passed(String::new()),
             0 if self.expected.is_none() => CommandResult::Passed(output.to_owned()),
             0 if is_dig && output.is_empty() => {

@@ -90,16 +90,15 @@ impl CheckRound {
 impl CheckTracker {
     /// A tracker without checks. A check counts as failed when it has been failing for `failure_threshold`.
     pub fn new(topology: ProbeTopology, failure_threshold: Duration) -> Self {
-        let (age, pod_start, slow_client_timeouts, entries, running, serving) = Default::default();
         Self {
             topology,
             failure_threshold,
-            age,
-            pod_start,
-            slow_client_timeouts,
-            entries,
-            running,
-            serving,
+            age: Duration::ZERO,
+            pod_start: None,
+            slow_client_timeouts: BTreeMap::new(),
+            entries: BTreeMap::new(),
+            running: BTreeMap::new(),
+            serving: BTreeSet::new(),
             mutations: Vec::new(),
         }
     }
@@ -127,7 +126,7 @@ impl CheckTracker {
     /// Like [`Self::fail`], for a request through the API server that gets as far as `last_hop`.
     pub fn fail_at_hop(&mut self, path: CheckPath, message: &str, last_hop: Option<Hop>) {
         let entry = self.set(path, Outcome::Open, message, true);
-        entry.last_hop = last_hop.filter(|_| entry.outcome != Outcome::Passed);
+        entry.last_hop = if entry.outcome == Outcome::Passed { None } else { last_hop };
     }
 
     /// Updates a check's entry, unless the check has already passed. `Outcome::Open` means that it is still undecided.
@@ -150,7 +149,7 @@ impl CheckTracker {
             let message = shorten(&sanitize_line(message.trim()), MAX_MESSAGE_CHARS).into_owned();
             *entry = Entry {
                 outcome,
-                last_hop: entry.last_hop.filter(|_| entry.message == message),
+                last_hop: if entry.message == message { entry.last_hop } else { None },
                 message,
                 failing_for: entry.failing_for,
                 is_failing,
@@ -261,8 +260,10 @@ impl CheckTracker {
     pub fn update_scheduling_check(&mut self, pods: &Value, name: &str) {
         let Some(pod) = find_by_name(pods, name) else { return };
         let path = CheckPath::at(Check::Schedule, "");
+        if pod["spec"]["nodeName"].is_string() {
+            return self.pass(path);
+        }
         match status_condition(pod, "PodScheduled") {
-            _ if pod["spec"]["nodeName"].is_string() => self.pass(path),
             Value::Null => self.fail(path, Some("nothing happens to a new pod")),
             // The scheduler works, and may find capacity later.
             refusal => self.mark_pending(path, &reason_and_message(refusal)),
@@ -271,7 +272,8 @@ impl CheckTracker {
 
     /// Updates the endpoint checks from a list of EndpointSlices.
     pub fn update_endpoint_checks(&mut self, slices: &Value) {
-        for index in Vec::from_iter(self.running.keys().copied()) {
+        let indices: Vec<_> = self.running.keys().copied().collect();
+        for index in indices {
             let node = &self.topology.nodes[index];
             let Ok(service) = &node.service else { continue };
             let belongs_to_service = |slice: &&Value| {

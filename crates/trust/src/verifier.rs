@@ -33,12 +33,13 @@ impl TrustListVerifier {
     ) -> Result<Self, VerifierBuilderError> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(trusted.iter().cloned());
-        let chain_verifier = (!roots.is_empty())
-            .then(|| {
-                WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider))
-                    .build()
-            })
-            .transpose()?;
+        let chain_verifier = if roots.is_empty() {
+            None
+        } else {
+            let builder =
+                WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider));
+            Some(builder.build()?)
+        };
         Ok(Self { trusted, chain_verifier, provider: Arc::clone(provider) })
     }
 }

@@ -29,8 +29,8 @@ pub fn list_abnormalities(failed_at: Timestamp, observed: FailureObservations<'_
         spec.is_within(&unmet.nodes)
             .then(|| format!("{} ({})", need.fault_description, unmet.proof))
     };
-    let faults = faults_at_failure(&cluster.probes, spec.from, failed_at).map(|(_, fault)| fault);
-    let mut faults = Vec::from_iter(faults);
+    let mut faults: Vec<_> =
+        faults_at_failure(&cluster.probes, spec.from, failed_at).map(|(_, fault)| fault).collect();
     let mut needs: Vec<_> = unmet_at_failure(requirement_checks, spec.from, failed_at)
         .into_iter()
         .map(|(_, unmet)| unmet)

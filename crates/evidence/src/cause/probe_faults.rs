@@ -182,9 +182,9 @@ fn shows_non_network_effect(
     match fault.kind {
         FaultKind::WebSockets => message.contains("websocket"),
         FaultKind::Admission => REJECTING_POLICY.find(&fault.proof).is_some_and(|policy| {
-            let blocking = spec.obstacles.iter().filter(|_| timed_out);
-            let mut messages = blocking.map(|obstacle| obstacle.detail.as_str()).chain([message]);
-            messages.any(|text| text.contains(policy.as_str()))
+            let names_policy = |text: &str| text.contains(policy.as_str());
+            names_policy(message)
+                || timed_out && spec.obstacles.iter().any(|obstacle| names_policy(&obstacle.detail))
         }),
         // For a failed `kubectl exec`, some specs report only the exit status.
         FaultKind::KubeletAccess | FaultKind::Exec if message.starts_with("exit status") => {

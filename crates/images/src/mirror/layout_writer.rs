@@ -135,7 +135,10 @@ impl LayoutWriter {
 
     fn edit_index(&self, edit: impl FnOnce(&mut Vec<Value>)) -> Result<(), ImageError> {
         // Lock out other commands, which may be adding images to the same index.
-        let _lock = File::open(self.path.join("blobs")).inspect(|blobs| drop(blobs.lock()));
+        let lock = File::open(self.path.join("blobs"));
+        if let Ok(blobs) = &lock {
+            drop(blobs.lock());
+        }
         let path = self.path.join(INDEX_FILE);
         let mut images: Vec<Value> = match read_small_file(&path) {
             Ok(bytes) => {
@@ -178,7 +181,7 @@ impl LayoutWriter {
                 |name: &String| name.rsplit('/').next().is_some_and(|last| last.contains(':'));
             entries.push(json!({
                 "Config": blob_path(&config.digest),
-                "RepoTags": BTreeSet::from_iter(tags.filter(has_tag)),
+                "RepoTags": tags.filter(has_tag).collect::<BTreeSet<_>>(),
                 "Layers": layers.iter().map(|layer| blob_path(&layer.digest)).collect::<Vec<_>>(),
             }));
         }

@@ -36,7 +36,7 @@ impl<'a> ImageSources<'a> {
         suite: Option<(&'a SuiteSource, &str)>,
         scratch: &Path,
     ) -> Result<Self, ImageError> {
-        let mut paths = Vec::from_iter(from.map(|path| (path, None)));
+        let mut paths: Vec<_> = from.into_iter().map(|path| (path, None)).collect();
         let mut mirror = None;
         match suite.filter(|(source, _)| binaries_dir(source).is_none()) {
             Some((SuiteSource::Registry(name), _)) if name != names::OFFICIAL_REGISTRY => {

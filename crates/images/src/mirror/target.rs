@@ -117,8 +117,10 @@ impl MirrorWriter {
         &self,
         image: &Reference,
     ) -> Result<Option<Manifest>, ImageError> {
+        if image.tag().is_none() || image.digest().is_some() {
+            return Ok(None);
+        }
         let manifest = match self {
-            _ if image.tag().is_none() || image.digest().is_some() => return Ok(None),
             Self::Registry(remote) => remote.registry(image).await?.manifest(image).await,
             Self::Directory(writer) | Self::Archive(writer, _) => {
                 return Ok(writer.tagged_manifest(image));
@@ -142,8 +144,10 @@ impl MirrorWriter {
         config: &Descriptor,
         scratch: &Path,
     ) -> Result<Vec<u8>, ImageError> {
+        if config.size > MAX_JSON_BYTES {
+            return Ok(Vec::new());
+        }
         let blob = match self {
-            _ if config.size > MAX_JSON_BYTES => None,
             Self::Registry(remote) => {
                 let reader = ImageReader::Remote(remote.registry(image).await?, image.clone());
                 Some(reader.open_blob(config, scratch, &|_| ()).await?)

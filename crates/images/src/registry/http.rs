@@ -64,7 +64,9 @@ impl RegistryHttpClient {
                 )
             })?;
             let mut request = customize(self.client.request(method.clone(), url.clone()));
-            if let Some(value) = authorization.filter(|_| url.origin() == base.origin()) {
+            if let Some(value) = authorization
+                && url.origin() == base.origin()
+            {
                 request = request.header(AUTHORIZATION, value);
             }
             let response = request.send().await.map_err(|error| {
@@ -77,9 +79,9 @@ impl RegistryHttpClient {
                 301..=303 => method.is_safe(),
                 _ => false,
             };
-            match location_url(&response).filter(|_| should_follow) {
-                Some(next) => url = next,
-                None => return Ok(response),
+            match location_url(&response) {
+                Some(next) if should_follow => url = next,
+                _ => return Ok(response),
             }
         }
         Err(RegistryFailure::new(

@@ -173,18 +173,19 @@ impl Step {
         };
         let is_expected =
             self.status.map_or((200..300).contains(&status), |expected| expected == status);
-        match status {
-            _ if is_expected => {}
-            // An earlier attempt, or another check, has created the object.
-            409 if self.method_and_path.starts_with("POST") => return StepVerdict::Passed,
-            403 if body.contains("\" cannot ") => return StepVerdict::Impossible(body.to_owned()),
-            // The check's pod was deleted.
-            404 if body.starts_with("pods \"") => return StepVerdict::Impossible(body.to_owned()),
-            503 if body.contains("error trying to reach") => return fail(body.trim()),
-            STATUS_TRUNCATED if self.fails_if_truncated => return fail(body),
-            401 | 409 | 429 | 500.. => return StepVerdict::Unknown(body.to_owned()),
-            ..300 => return fail("no error"),
-            _ => return fail(body.trim()),
+        if !is_expected {
+            return match status {
+                // An earlier attempt, or another check, has created the object.
+                409 if self.method_and_path.starts_with("POST") => StepVerdict::Passed,
+                403 if body.contains("\" cannot ") => StepVerdict::Impossible(body.to_owned()),
+                // The check's pod was deleted.
+                404 if body.starts_with("pods \"") => StepVerdict::Impossible(body.to_owned()),
+                503 if body.contains("error trying to reach") => fail(body.trim()),
+                STATUS_TRUNCATED if self.fails_if_truncated => fail(body),
+                401 | 409 | 429 | 500.. => StepVerdict::Unknown(body.to_owned()),
+                ..300 => fail("no error"),
+                _ => fail(body.trim()),
+            };
         }
         if !self.script.is_empty()
             && body.lines().any(|line| line.contains("sh: ") && line.ends_with("not found"))
@@ -201,11 +202,14 @@ impl Step {
         {
             return fail(difference.trim_start_matches('.'));
         }
-        let actual = match json.pointer(&self.json_pointer) {
-            _ if self.json_pointer.is_empty() => body.trim(),
-            None | Some(Value::Null) => return fail(""),
-            Some(Value::String(text)) => text,
-            Some(other) => &other.to_string(),
+        let actual = if self.json_pointer.is_empty() {
+            body.trim()
+        } else {
+            match json.pointer(&self.json_pointer) {
+                None | Some(Value::Null) => return fail(""),
+                Some(Value::String(text)) => text,
+                Some(other) => &other.to_string(),
+            }
         };
         if !self.must_match.is_empty() && !self.must_match.is_match(actual)
             || self.must_not_match.is_match(actual)

@@ -47,7 +47,8 @@ pub(super) fn runnable_checks(
         ));
     };
     let ready_service = |node: usize| {
-        topology.nodes[node].service.as_ref().ok().filter(|_| running[&node].has_endpoints)
+        let service = topology.nodes[node].service.as_ref().ok()?;
+        running[&node].has_endpoints.then_some(service)
     };
     let count = topology.nodes.len();
     let neighbors = (0..=2 * NEIGHBOR_DISTANCE)
