@@ -197,15 +197,17 @@ impl fmt::Display for Failure {
 impl From<&multibeam_support::error::Error> for CliError {
     fn from(error: &multibeam_support::error::Error) -> Self {
         let exit = error.kind().into();
-        let first = match error.findings() {
-            _ if error.is_announced() => Self::Printed(exit),
-            Some(diagnostics) => Self::Findings(diagnostics.render(&diagnostic_styles())),
-            None => Self::Failed(Failure {
+        let first = if error.is_announced() {
+            Self::Printed(exit)
+        } else if let Some(diagnostics) = error.findings() {
+            Self::Findings(diagnostics.render(&diagnostic_styles()))
+        } else {
+            Self::Failed(Failure {
                 exit,
                 context: error.context().map(str::to_owned),
                 message: error.message().to_owned(),
                 hints: error.hints().to_vec(),
-            }),
+            })
         };
         error.later_errors().iter().map(Self::from).fold(first, Self::followed_by)
     }

@@ -7,7 +7,7 @@ fn main() -> ExitCode {
     if let Some(exit_code) = multibeam_runner::run_as_guard() {
         return exit_code;
     }
-    let args = Vec::from_iter(std::env::args_os());
+    let args: Vec<_> = std::env::args_os().collect();
     multibeam::prepare_service(&args);
     multibeam::queue_panic_messages();
     let args = match multibeam::detach_if_background(args) {

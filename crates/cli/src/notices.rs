@@ -32,15 +32,9 @@ pub(crate) fn stderr_notices() -> Notices {
                 unpulled: Vec::new(),
                 probed: None,
             });
+            let reports: Vec<_> = reports.collect();
             let mut out = Vec::new();
-            if write_findings_text(
-                &mut out,
-                &Vec::from_iter(reports),
-                stderr_style(),
-                terminal_width(),
-            )
-            .is_ok()
-            {
+            if write_findings_text(&mut out, &reports, stderr_style(), terminal_width()).is_ok() {
                 print_stderr(String::from_utf8_lossy(&out));
             }
         }

@@ -35,7 +35,7 @@ fn print_releases(args: &ReleasesArgs) -> Result<Exit, CliError> {
     let latest = resolve_latest_release(args.latest, args.online, &stderr_notices());
     let lists = required_test_lists();
     let certifiable_releases = certifiable_releases(latest.unwrap_or(lists.newest_release()));
-    let outdated = lists.outdated(today(), latest).filter(|_| latest.is_none());
+    let outdated = if latest.is_none() { lists.outdated(today(), None) } else { None };
     if !args.json {
         warn_if_outdated(outdated.as_ref());
         if latest.is_none() && outdated.is_none() {

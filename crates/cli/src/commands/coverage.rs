@@ -102,8 +102,10 @@ fn render_summary(args: &SummaryArgs, store: &Store, style: Style) -> Result<Str
     }
     let coverage = store.coverage(&scope)?;
     let summary = summary(scope, &coverage);
+    if args.scope.json {
+        return versioned_json(&summary);
+    }
     Ok(match args.by {
-        _ if args.scope.json => versioned_json(&summary)?,
         Some(Grouping::Group) => view::breakdown_table(&summary.categories, style),
         Some(Grouping::Kind) => view::breakdown_table(&summary.kinds, style),
         _ => view::summary_table(&summary, style),
@@ -126,10 +128,11 @@ fn render_untested(args: &UntestedArgs, store: &Store, style: Style) -> Result<S
         #[serde(rename = "todo")]
         suggested_test: String,
     }
-    let with_suggestions = untested
+    let with_suggestions: Vec<_> = untested
         .iter()
-        .map(|coverage| UntestedOperation { coverage, suggested_test: suggest_test(coverage) });
-    versioned_json_list(&Vec::from_iter(with_suggestions))
+        .map(|coverage| UntestedOperation { coverage, suggested_test: suggest_test(coverage) })
+        .collect();
+    versioned_json_list(&with_suggestions)
 }
 
 /// Renders which tests use which API operations, limited by `filter`.

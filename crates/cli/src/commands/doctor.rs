@@ -76,7 +76,7 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
         Err(_) => Exit::ENVIRONMENT,
         Ok(_) if !completed => Exit::INCOMPLETE,
         Ok(diagnoses) => {
-            Judgement::from_iter(diagnoses.into_iter().map(Diagnosis::evidence)).into()
+            diagnoses.into_iter().map(Diagnosis::evidence).collect::<Judgement>().into()
         }
     })
 }

@@ -194,9 +194,11 @@ fn print_line(out: &mut impl Write, line: String, on_terminal: bool) -> Result<(
 
 /// If nothing was printed, explains why.
 fn note_if_empty(args: &LogsArgs, has_output: bool) -> Exit {
+    if has_output {
+        return Exit::SUCCESS;
+    }
     let verb = if args.failed { "failed" } else { "run" };
     match &args.spec {
-        _ if has_output => {}
         Some(spec) => print_note(format_args!("no spec with {spec:?} in its name has {verb}")),
         None if args.failed => print_note("no spec has failed"),
         None => {}

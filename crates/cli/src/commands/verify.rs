@@ -36,7 +36,9 @@ pub(super) fn run(args: &VerifyArgs, color: ColorChoice) -> Result<Exit, CliErro
         format => print(|out| report::write(out, format, &results))?,
     }
     let verified = results.iter().map(|report| evidence_of(report.verdict));
-    Ok(Judgement::from_iter(verified.chain((!is_complete).then_some(Evidence::Gap))).into())
+    let gap = (!is_complete).then_some(Evidence::Gap);
+    let judgement: Judgement = verified.chain(gap).collect();
+    Ok(judgement.into())
 }
 
 /// Verifies each set of results found at `args.paths`. Returns the reports, and a flag that is false if a run among the
@@ -88,8 +90,10 @@ fn changed_files(path: &Path) -> Result<Vec<String>, CliError> {
 }
 
 fn output_format(args: &VerifyArgs, color: ColorChoice) -> Format {
+    if args.json {
+        return Format::Json;
+    }
     match args.format {
-        _ if args.json => Format::Json,
         ReportFormat::Text => Format::Text(report_colors(color)),
         ReportFormat::Json => Format::Json,
         ReportFormat::Junit => Format::Junit,

@@ -141,7 +141,8 @@ async fn event_loop<T>(
     });
     let mut ending = None;
     loop {
-        let activity = ending_activity(handle.status()).filter(|_| !is_stopping && !has_ended);
+        let activity =
+            if is_stopping || has_ended { None } else { ending_activity(handle.status()) };
         ending = activity.map(|text| ending.take().unwrap_or_else(|| view_notices.slow_step(text)));
         let draw_result = tokio::select! {
             Some(text) = steps.recv() => view.note(&text),

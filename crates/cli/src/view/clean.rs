@@ -166,11 +166,16 @@ pub(crate) fn write_leftovers(
         for entry in &survey.kept {
             print(entry_line("left alone", Role::Dim, entry))?;
         }
-        for run_or_tool in survey.busy.iter().filter(|_| leftover_count > 0) {
-            let suffix =
-                if force { String::new() } else { with_hint(", so nothing is removed", "--force") };
-            let text = format!("this may be in use by {run_or_tool}{suffix}");
-            print(Line::styled(Role::Warn, &format!("  {text}")))?;
+        if leftover_count > 0 {
+            for run_or_tool in &survey.busy {
+                let suffix = if force {
+                    String::new()
+                } else {
+                    with_hint(", so nothing is removed", "--force")
+                };
+                let text = format!("this may be in use by {run_or_tool}{suffix}");
+                print(Line::styled(Role::Warn, &format!("  {text}")))?;
+            }
         }
         for error in &survey.unseen {
             print(Line::styled(Role::Warn, &format!("  not checked: {error}")))?;

@@ -108,12 +108,17 @@ pub(crate) fn write_findings_text(
             "" => "unknown release",
             version => version,
         };
-        let verdict = match diagnosis.findings.first().map(|finding| finding.severity) {
-            Some(Severity::Error) => (Role::Bad, "not ready"),
-            _ if diagnosis.is_starting() => (Role::Warn, "starting"),
-            _ if diagnosis.is_inconclusive() => (Role::Warn, "inconclusive"),
-            Some(Severity::Warning) => (Role::Warn, "at risk"),
-            _ => (Role::Good, "ready"),
+        let severity = diagnosis.findings.first().map(|finding| finding.severity);
+        let verdict = if severity == Some(Severity::Error) {
+            (Role::Bad, "not ready")
+        } else if diagnosis.is_starting() {
+            (Role::Warn, "starting")
+        } else if diagnosis.is_inconclusive() {
+            (Role::Warn, "inconclusive")
+        } else if severity == Some(Severity::Warning) {
+            (Role::Warn, "at risk")
+        } else {
+            (Role::Good, "ready")
         };
         let probed = cluster
             .probed

@@ -169,10 +169,9 @@ fn push_test_lines(
         lines.push(line);
         // The causes of the other failures are among the findings.
         let is_listed = row.outcomes().next() == Some(CellOutcome::Failed) && row.known.is_none();
-        let cause = test.cause.as_ref().filter(|_| !is_listed);
-        lines.extend(
-            cause.map(|cause| Line::styled(Role::Dim, &format!("    cause: {}", cause.title))),
-        );
+        if !is_listed && let Some(cause) = &test.cause {
+            lines.push(Line::styled(Role::Dim, &format!("    cause: {}", cause.title)));
+        }
     }
     if target_changes.tests.len() > shown.len() {
         let more = count(target_changes.tests.len() - shown.len(), "more test");

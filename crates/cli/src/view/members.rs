@@ -68,7 +68,7 @@ pub(crate) fn members_json(list: &ListMembersResponse, services: Option<&SiteSer
         "by": list.by,
         "term": list.term,
         "commit": list.commit,
-        "members": Vec::from_iter(members),
+        "members": members.collect::<Vec<_>>(),
     });
     if let Some(SiteServices { coordinator, workers }) = services {
         list["coordinator"] = json!(coordinator);

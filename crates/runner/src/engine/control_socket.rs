@@ -62,7 +62,8 @@ impl ControlSocket {
             if is_unsupported { error.hint(FILE_SYSTEM_HINT) } else { error }
         })?;
         let (connections, file) = listener.into_incoming();
-        let (coordinator, current_route) = watch::channel(None::<UnboundedSender<Connection>>);
+        let (coordinator, current_route) =
+            watch::channel::<Option<UnboundedSender<Connection>>>(None);
         let control_connections = connections.filter_map(move |connection| {
             ready(match &*current_route.borrow() {
                 Some(server) => server

@@ -222,7 +222,7 @@ async fn start_services(
         StartKind::Resume { force } => {
             let is_in_ledger = ledger.run_record(&RunId(directory.name())).is_some();
             // A run that was detached before it started has only its saved specification.
-            let saved_spec = read_saved_spec(directory).filter(|_| !is_in_ledger);
+            let saved_spec = if is_in_ledger { None } else { read_saved_spec(directory) };
             let is_new = saved_spec.is_some();
             let spec = saved_spec.map_or_else(|| stored_spec(ledger, directory), Ok)?;
             let mut spec = decrypt_secrets(&spec)?;

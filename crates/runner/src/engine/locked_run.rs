@@ -80,9 +80,11 @@ impl LockedRun {
     /// resumed run never restarted, it returns to its previous phase.
     pub(crate) async fn release(self, error: Option<&Error>) {
         match self.dir_lock.phase() {
-            Phase::Active(Activity::Starting) => match error.filter(|_| self.keeps_record) {
-                Some(error) => run_directory::record_failed_start(&self.dir_lock, error),
-                None => run_directory::remove(self.directory()),
+            Phase::Active(Activity::Starting) => match error {
+                Some(error) if self.keeps_record => {
+                    run_directory::record_failed_start(&self.dir_lock, error)
+                }
+                _ => run_directory::remove(self.directory()),
             },
             Phase::Active(Activity::Resuming) => {
                 run_directory::enter_phase(&self.dir_lock, self.previous_phase)

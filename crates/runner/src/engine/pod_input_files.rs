@@ -48,7 +48,7 @@ pub(super) fn read_all(spec: &RunSpec) -> Result<InputFiles, Error> {
             let mut bytes = read_limited(Path::new(&path), MAX_INPUT_BYTES).map_err(|error| {
                 Error::input(format!("cannot copy {path} into the worker pods")).caused_by(error)
             })?;
-            if let (true, Ok(text)) = (is_driver, std::str::from_utf8(&bytes)) {
+            if is_driver && let Ok(text) = std::str::from_utf8(&bytes) {
                 let bases = [Path::new(&root), Path::new(&path).parent().unwrap_or(Path::new("/"))];
                 let redirected = redirect_class_files(text, |name| {
                     let file = bases.iter().map(|base| base.join(name)).find(|path| path.is_file());

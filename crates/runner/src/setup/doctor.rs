@@ -121,8 +121,10 @@ impl ClusterDiagnoses {
         let run_file = self.run_file.as_ref();
         let clusters = (0..).zip(&mut self.diagnosed).zip(&self.requirements);
         let waits = clusters.map(|((index, (cluster, report)), requirements)| async move {
-            let is_starting = report.outcome.as_ref().is_ok_and(Diagnosis::is_starting);
-            let Some(cluster) = cluster.as_ref().filter(|_| is_starting) else { return };
+            if !report.outcome.as_ref().is_ok_and(Diagnosis::is_starting) {
+                return;
+            }
+            let Some(cluster) = cluster.as_ref() else { return };
             let mut targets = run_file.iter().flat_map(|file| &file.run.targets);
             let target = targets.find(|target| target.clusters.contains(&index));
             let suite_flags =
@@ -188,8 +190,11 @@ impl ClusterDiagnoses {
                     target.and_then(|target| last_flag_value(&target.suite.args, "dns-domain"))
                 }
             };
-            let image =
-                newest_agnhost_image(images.iter().map(String::as_str)).filter(|_| options.probe);
+            let image = if options.probe {
+                newest_agnhost_image(images.iter().map(String::as_str))
+            } else {
+                None
+            };
             if options.probe && image.is_none() && !images.is_empty() {
                 return Err(Error::input("expected agnhost among the images, for the probe").hint(
                     "name it with --image, such as registry.k8s.io/e2e-test-images/agnhost:2.55",
@@ -295,8 +300,11 @@ fn host_findings(
     let Some(LoadedRunFile { run, releases, .. }) = run_file else {
         return check_host_for_official_suite(&BTreeMap::new());
     };
+    if run.pods.is_some() {
+        return Vec::new();
+    }
     let target = run.targets.iter().position(|target| target.clusters.contains(&cluster));
-    let Some(target) = target.filter(|_| run.pods.is_none()) else { return Vec::new() };
+    let Some(target) = target else { return Vec::new() };
     let suite = &run.targets[target].suite;
     if releases.iter().any(|unfetched| unfetched.target == target) {
         check_host_for_official_suite(&suite.env)
@@ -359,9 +367,10 @@ async fn run_cluster_pod_checks(
     diagnosis.add_findings(pull_result.findings());
     warn_of_leftover(pull_result.left.as_deref());
     report.unpulled = pull_result.failed;
-    let Some(settings) = checks.probe.as_ref().filter(|_| pull_result.untried == 0) else {
-        return Ok(pull_result.untried == 0);
-    };
+    if pull_result.untried != 0 {
+        return Ok(false);
+    }
+    let Some(settings) = &checks.probe else { return Ok(true) };
     let started = Instant::now();
     let capacity = ProbeCapacity::read(cluster, ClusterActivity::Idle).await;
     if capacity.is_scarce {

@@ -59,8 +59,8 @@ pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, 
         return Err(CliError::new(Judgement::default().into(), message)
             .hint("import only the newest log, or choose a run with --run"));
     }
-    print_text(&match args.format {
-        _ if args.json => versioned_json(&gate)?,
+    let format = if args.json { GateFormat::Json } else { args.format };
+    print_text(&match format {
         GateFormat::Json => versioned_json(&gate)?,
         GateFormat::Text => view::gate_text(&gate, style),
         GateFormat::Junit => view::gate_junit(&gate),

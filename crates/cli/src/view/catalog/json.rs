@@ -117,7 +117,7 @@ pub(crate) fn write_matrix(out: &mut impl Write, file: &LoadedRunFile) -> io::Re
             file.releases.iter().find(|entry| entry.target == index).map(|entry| &entry.release);
         serde_json::json!({"name": target.name, "labels": target.labels, "release": release})
     });
-    serde_json::to_writer(&mut *out, &Vec::from_iter(matrix_entries))?;
+    serde_json::to_writer(&mut *out, &matrix_entries.collect::<Vec<_>>())?;
     writeln!(out)
 }
 

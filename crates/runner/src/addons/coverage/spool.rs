@@ -66,7 +66,7 @@ impl AuditSpool {
         interrupted: impl Future<Output = ()>,
         notices: &Notices,
     ) {
-        if let Some(flush_times) = self.flush_times.as_mut().filter(|_| has_ended) {
+        if has_ended && let Some(flush_times) = &mut self.flush_times {
             let cutoff = Instant::now() + MAX_TRANSIT_TIME;
             let flushes = async {
                 flush_times

@@ -227,7 +227,9 @@ impl RequestHandler {
         stranger: Option<Stranger>,
     ) -> Result<(), Refusal> {
         let refuse = |status, reason: &str| (status, reason.to_owned());
-        if let Some(stranger) = stranger.filter(|_| !self.has_token(&request)) {
+        if let Some(stranger) = stranger
+            && !self.has_token(&request)
+        {
             let hint = format!(
                 "an API server of another user needs {TOKEN_ENV}: see `multibeam coverage policy --for webhook`"
             );

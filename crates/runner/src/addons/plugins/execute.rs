@@ -115,19 +115,20 @@ impl PluginRun<'_> {
             [Some(false), Some(true), None].map(count_tests);
         let errors: Vec<_> =
             record.pods.iter().filter_map(|pod| Some((&pod.node, pod.error.as_ref()?))).collect();
-        record.cause = match (errors.as_slice(), &results.error, &results.end) {
-            _ if record.pods.is_empty() => {
-                Some("no node has its labels and tolerated taints".to_owned())
+        record.cause = if record.pods.is_empty() {
+            Some("no node has its labels and tolerated taints".to_owned())
+        } else {
+            match (errors.as_slice(), &results.error, &results.end) {
+                ([(node, error)], ..) if *node == JOB_NODE_NAME => Some((*error).clone()),
+                ([(node, error)], ..) => Some(format!("on {node}: {error}")),
+                ([(node, error), other_errors @ ..], ..) => Some(format!(
+                    "on {node}: {error}; {} without results",
+                    count(other_errors.len(), "more node")
+                )),
+                ([], Some(error), _) => Some(format_error_chain(error)),
+                ([], None, TargetRunStatus::Incomplete(reason)) => Some(reason.to_string()),
+                ([], None, _) => None,
             }
-            ([(node, error)], ..) if *node == JOB_NODE_NAME => Some((*error).clone()),
-            ([(node, error)], ..) => Some(format!("on {node}: {error}")),
-            ([(node, error), other_errors @ ..], ..) => Some(format!(
-                "on {node}: {error}; {} without results",
-                count(other_errors.len(), "more node")
-            )),
-            ([], Some(error), _) => Some(format_error_chain(error)),
-            ([], None, TargetRunStatus::Incomplete(reason)) => Some(reason.to_string()),
-            ([], None, _) => None,
         };
         record.verdict = Some(match record.cause {
             Some(_) if is_environment_error => Verdict::Environment,
@@ -331,27 +332,25 @@ impl<'a> ProgressReporter<'a> {
         let elapsed = self.started.elapsed();
         let is_due =
             self.last_message.0.is_empty() || elapsed >= self.last_message.1 + PROGRESS_INTERVAL;
-        match &status {
-            PluginPodEvent::Stuck(reason) if !self.has_warned => {
-                self.has_warned = true;
-                self.notices.warn(format_args!("{title}: {reason}"));
-            }
-            PluginPodEvent::Running(Some(progress))
-                if *progress != self.last_message.0 && is_due =>
-            {
-                self.notices.info(format_args!("{title}: {progress}"));
-                self.last_message = (progress.clone(), elapsed);
-            }
-            _ if elapsed >= FIRST_REMINDER_DELAY.max(self.last_message.1 * 2) => {
-                let elapsed_text = short_duration(elapsed);
-                let limit = short_duration(self.time_limit);
-                self.notices.info(format_args!(
-                    "{title}: {}, after {elapsed_text} of at most {limit}",
-                    describe_status(&status)
-                ));
-                self.last_message.1 = elapsed;
-            }
-            _ => {}
+        if let PluginPodEvent::Stuck(reason) = &status
+            && !self.has_warned
+        {
+            self.has_warned = true;
+            self.notices.warn(format_args!("{title}: {reason}"));
+        } else if let PluginPodEvent::Running(Some(progress)) = &status
+            && *progress != self.last_message.0
+            && is_due
+        {
+            self.notices.info(format_args!("{title}: {progress}"));
+            self.last_message = (progress.clone(), elapsed);
+        } else if elapsed >= FIRST_REMINDER_DELAY.max(self.last_message.1 * 2) {
+            let elapsed_text = short_duration(elapsed);
+            let limit = short_duration(self.time_limit);
+            self.notices.info(format_args!(
+                "{title}: {}, after {elapsed_text} of at most {limit}",
+                describe_status(&status)
+            ));
+            self.last_message.1 = elapsed;
         }
         self.last_status = Some(status);
     }

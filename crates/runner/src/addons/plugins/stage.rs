@@ -149,8 +149,8 @@ impl PluginStage {
             enter_phase(&self.dir_lock, FinishingStep::Conclusion.into());
             summary = self.write_summary(summary)?;
         }
-        let status =
-            RunStatus { verdict: summary.verdict.filter(|_| !summary.resumable), ..status };
+        let verdict = if summary.resumable { None } else { summary.verdict };
+        let status = RunStatus { verdict, ..status };
         Ok((status, summary))
     }
 

@@ -36,9 +36,12 @@ impl ChangingSpecNames {
     ) -> Result<Self, Error> {
         let is_shard =
             spec.targets.iter().any(|target| Shard::from_labels(&target.labels).is_some());
+        if !is_shard {
+            return Ok(Self::default());
+        }
         let first = || first_catalogs.iter().map(|(_, catalog)| catalog);
         let custom_suite = first().find(|catalog| catalog.required_tests.is_empty());
-        let Some(Catalog { seed, .. }) = custom_suite.filter(|_| is_shard) else {
+        let Some(Catalog { seed, .. }) = custom_suite else {
             return Ok(Self::default());
         };
         if first()

@@ -72,7 +72,9 @@ impl CommandRecorder {
             // run with the same name, and discard that failure.
             self.add_failure(format!("{name} has failed, and the same command ran it again"));
         }
-        self.failed_runs.extend((!has_passed).then(|| name.clone()));
+        if !has_passed {
+            self.failed_runs.push(name.clone());
+        }
         self.record.passed_by_run.insert(id.clone(), has_passed);
         self.last_run = Some(id.clone());
         self.write([id])

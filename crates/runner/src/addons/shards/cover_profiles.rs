@@ -61,7 +61,8 @@ impl StandaloneProfiles {
     /// The profiles of the latest attempt of each command.
     pub(super) fn into_latest(mut self) -> Vec<PathBuf> {
         self.0.sort_by_key(|(record, profile)| (record.started.to_unix(), profile.is_some()));
-        let by_command = self.0.into_iter().map(|(record, profile)| (record.key, profile));
-        BTreeMap::from_iter(by_command).into_values().flatten().collect()
+        let by_command: BTreeMap<_, _> =
+            self.0.into_iter().map(|(record, profile)| (record.key, profile)).collect();
+        by_command.into_values().flatten().collect()
     }
 }

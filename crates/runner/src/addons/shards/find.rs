@@ -70,9 +70,15 @@ pub(super) fn find_merge_inputs(
     scratch: &Path,
     notices: &Notices,
 ) -> MergeInputs {
-    let (unpacker, runs, commands, profiles, problems) = Default::default();
-    let mut search =
-        Search { scratch, unpacker, archive_count: 0, runs, commands, profiles, problems };
+    let mut search = Search {
+        scratch,
+        unpacker: Unpacker::default(),
+        archive_count: 0,
+        runs: Vec::new(),
+        commands: Vec::new(),
+        profiles: StandaloneProfiles::default(),
+        problems: Vec::new(),
+    };
     for path in paths {
         let count_before = search.found_count();
         search.visit(&SearchEntry {

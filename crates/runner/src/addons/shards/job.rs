@@ -197,7 +197,7 @@ pub(crate) fn env_digests(spec: &RunSpec) -> BTreeMap<String, String> {
         suite.replace_secrets(|_, _| String::new());
         let mut digest = Sha256::new();
         for (name, value) in suite.env.iter().filter(|(name, _)| !is_worker_variable(name)) {
-            let file = value.rsplit('/').next().filter(|_| value.starts_with('/'));
+            let file = if value.starts_with('/') { value.rsplit('/').next() } else { None };
             digest.update(format!("{name}={}\0", file.unwrap_or(value)));
         }
         (target.name.clone(), hex::encode(digest.finalize()))

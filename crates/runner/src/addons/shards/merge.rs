@@ -181,13 +181,14 @@ fn merge_job_files(
 ) -> Result<(RunJson, Triage, Vec<String>), Error> {
     let invocations: Vec<_> = inputs.job_dirs.iter().map(|job| read_invocation(job)).collect();
     let mut targets = group_into_targets(&inputs.jobs, &invocations);
-    let records = inputs.job_dirs.iter().map(|directory| own::read_expected_results(directory));
-    let records = Vec::from_iter(records);
+    let records: Vec<_> =
+        inputs.job_dirs.iter().map(|directory| own::read_expected_results(directory)).collect();
     let pipelines = inputs.jobs.iter().zip(&records).map(|(job, record)| {
         let from_shard = job.record.as_ref().and_then(|shard| shard.pipeline.clone());
         from_shard.or_else(|| record.as_ref().ok()?.as_ref()?.pipeline.clone())
     });
-    expected_results.pipeline = drop_earlier_pipelines(&mut targets, &Vec::from_iter(pipelines));
+    let pipelines: Vec<_> = pipelines.collect();
+    expected_results.pipeline = drop_earlier_pipelines(&mut targets, &pipelines);
     let jobs: BTreeSet<_> =
         targets.iter().flat_map(|target| &target.parts).map(|part| part.job).collect();
     let records: Vec<_> = jobs.into_iter().map(|job| &records[job]).collect();
@@ -236,7 +237,7 @@ fn merge_job_files(
         .flat_map(|target| target.repeats.iter().map(|note| format!("{}: {note}", target.name)));
     summary.run.notes.extend(inputs.superseded_failures.iter().map(Remark::new));
     let messages = messages.chain(inputs.superseded_failures.iter().cloned()).chain(read_errors);
-    let mut warnings = Vec::from_iter(messages);
+    let mut warnings: Vec<_> = messages.collect();
     let unread = records.iter().filter_map(|record| record.as_ref().err());
     warnings.extend(unread.map(|error| summary.mark_incomplete(format_error_chain(error))));
     warnings.extend(merge.targets.and_then(|count| summary.check_target_count(count)));
@@ -268,12 +269,14 @@ fn merge_job_files(
             format!("to merge them on purpose, add --pipeline {}", quote_word(actual)),
         ));
     }
-    let jobs = targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job));
-    let profiles = BTreeMap::from_iter(jobs)
+    let jobs: BTreeMap<_, _> =
+        targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job)).collect();
+    let profiles: Vec<_> = jobs
         .into_values()
         .map(|job| inputs.job_dirs[job].join(COVER_PROFILE_FILE))
-        .chain(inputs.coverage_profiles.iter().cloned());
-    match merge_coverage_profiles(&Vec::from_iter(profiles)) {
+        .chain(inputs.coverage_profiles.iter().cloned())
+        .collect();
+    match merge_coverage_profiles(&profiles) {
         Ok(Some(merged_profile)) => {
             write_file(&run_dir.join(COVER_PROFILE_FILE), merged_profile.as_bytes())?
         }
@@ -290,7 +293,7 @@ fn merge_job_files(
         write_matrix_junit(&summary.run, run_dir)?;
     }
     let runs = targets.iter().flat_map(|target| &target.parts).map(|part| part.run.to_owned());
-    let runs = BTreeSet::from_iter(runs).into_iter().collect();
+    let runs = runs.collect::<BTreeSet<_>>().into_iter().collect();
     write_json(&run_dir.join(MERGED_JSON), &MergeRecord { format: FORMAT, runs })?;
     write_json(&run_dir.join(TIMELINE), &summary.timeline)?;
     Ok((summary.run, triage, warnings))

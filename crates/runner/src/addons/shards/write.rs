@@ -63,7 +63,8 @@ pub(super) fn write_merged_target(
         let specs = (0..file.len()).map(|index| file.summary(index).clone()).collect();
         Ok(Report { suite: file.suite.clone(), specs })
     });
-    let joined = join_reports(target, &Vec::from_iter(reports));
+    let reports: Vec<_> = reports.collect();
+    let joined = join_reports(target, &reports);
     let target_dir = run_dir.join(&target.dir);
     let first_report = joined.used.first().and_then(|index| files[*index].as_ref().ok());
     if let Some((suite, first_report)) = joined.suite.as_ref().zip(first_report) {
