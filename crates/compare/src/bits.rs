@@ -1,4 +1,4 @@
-//! A bitset of targets (configurations under test). Bit N stands for the Nth target that is being compared.
+//! A bitset of targets. Bit N stands for the Nth target that is being compared.
 
 /// A set of targets. Two sets can only be combined if both were created for the same total number of targets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,4 +1,4 @@
-//! Compares spec outcomes across targets (configurations under test), and defines the result of the comparison.
+//! Compares spec outcomes across targets, and defines the result of the comparison.
 
 mod failures;
 mod partially_run;

@@ -1,5 +1,4 @@
-//! Finds the labels that distinguish the targets (configurations under test) where a spec fails from those where it
-//! passes.
+//! Finds the labels that distinguish the targets where a spec fails from those where it passes.
 //!
 //! An explanation is a condition that is true of all failing targets and of no passing one, with as few
 //! terms as possible: `kube-proxy=ipvs` is better than `cni=cilium and kubernetes≥1.35`. Each term is about

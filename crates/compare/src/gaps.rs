@@ -1,8 +1,8 @@
 //! Finds coverage gaps: specs that have stopped running in a target, and specs that run in no target.
 //!
-//! `multibeam grid` and `multibeam compare` both build a [`TargetTimeline`] for each target (configuration under test),
-//! and pass them to [`CoverageGaps::new`]. A gap can fail the CI gate (`grid --gate`), unless a *note* (an entry in the
-//! user's known-failures file) accepts it.
+//! `multibeam grid` and `multibeam compare` both build a [`TargetTimeline`] for each target, and pass them to
+//! [`CoverageGaps::new`]. A gap can fail the CI gate (`grid --gate`), unless a *note* (an entry in the user's
+//! known-failures file) accepts it.
 
 pub mod heuristics;
 mod nowhere;

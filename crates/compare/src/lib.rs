@@ -1,5 +1,5 @@
-//! Compares test results across the targets (configurations under test) of one or more runs, and finds the target
-//! labels, such as `cni=cilium`, that explain the differences.
+//! Compares test results across the targets of one or more runs, and finds the target labels, such as `cni=cilium`,
+//! that explain the differences.
 //!
 //! [`compare()`] turns runs into a [`Comparison`], which [`show`] turns into a document or JSON.
 //!

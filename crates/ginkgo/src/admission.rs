@@ -10,7 +10,7 @@ use thiserror::Error;
 use crate::catalog::{Catalog, ReadError};
 use crate::dryrun::{DryRun, DryRunError};
 
-/// The discovery results that are stored when a target (a cluster configuration under test) is admitted to a run.
+/// The discovery results that are stored when a target is admitted to a run.
 #[derive(Clone, Debug)]
 pub struct DiscoveryRecord {
     /// The suite's specs and groups.

@@ -1,6 +1,6 @@
-//! Writes the result files of a target (one cluster configuration under test): the log ([`console`]), the JUnit file
-//! ([`junit`]), and the merged report ([`json`]). They match, byte for byte, the output of the `reporters` package in
-//! the Ginkgo version that the suite was built with ([`ReportDialect`]).
+//! Writes the result files of a target: the log ([`console`]), the JUnit file ([`junit`]), and the merged report
+//! ([`json`]). They match, byte for byte, the output of the `reporters` package in the Ginkgo version that the suite
+//! was built with ([`ReportDialect`]).
 //!
 //! No report is ever completely in memory. A [`ReportSource`] has a small summary of every spec report in
 //! memory, and loads the full reports one at a time. So it does not matter how much captured output a

@@ -1,5 +1,4 @@
-//! A series: the table of tests × runs for one target (configuration under test), and the status derived from that
-//! table.
+//! A series: the table of tests × runs for one target, and the status derived from that table.
 
 mod classify;
 pub(crate) mod header;

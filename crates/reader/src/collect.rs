@@ -1,5 +1,4 @@
-//! Streams the result files of a run from a tool other than Multibeam, and groups them into targets (configurations
-//! under test).
+//! Streams the result files of a run from a tool other than Multibeam, and groups them into targets.
 
 use crate::cause;
 mod enclosed;

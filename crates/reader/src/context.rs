@@ -1,5 +1,4 @@
-//! Reads the context files of a target (a configuration under test), which describe its clusters and the reasons for
-//! skipped specs.
+//! Reads the context files of a target, which describe its clusters and the reasons for skipped specs.
 
 use std::fs;
 use std::path::{Path, PathBuf};

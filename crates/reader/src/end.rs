@@ -1,5 +1,4 @@
-//! Determines the final status of a run on one target (configuration under test), from its test outcomes and the status
-//! that its files report.
+//! Determines the final status of a run on one target, from its test outcomes and the status that its files report.
 
 use std::fmt;
 

@@ -1,5 +1,4 @@
-//! Infers the names of a run and its target (the configuration under test) from the path of test results, for files
-//! that do not contain these names.
+//! Infers the names of a run and its target from the path of test results, for files that do not contain these names.
 
 use std::path::{Path, PathBuf};
 

@@ -14,9 +14,9 @@
 //! ```
 //!
 //! [`read`] takes the path of one run: a Multibeam run, a Sonobuoy archive, a Hydrophone or Prow directory, or a single
-//! file of JUnit, Ginkgo JSON, or `go test -json`. [`discover_runs`] takes a tree of many runs, and returns a [`RunLocation`]
-//! for each. Both lead to a [`Run`], which has a [`TargetRun`] with the [`Test`]s of each target (configuration under
-//! test). A test has [attempts](attempt::Attempt), each with all its failures, its output, and its cause.
+//! file of JUnit, Ginkgo JSON, or `go test -json`. [`discover_runs`] takes a tree of many runs, and returns a
+//! [`RunLocation`] for each. Both lead to a [`Run`], which has a [`TargetRun`] with the [`Test`]s of each target. A
+//! test has [attempts](attempt::Attempt), each with all its failures, its output, and its cause.
 //!
 //! Results are interpreted only here, so that all commands and reports agree:
 //!

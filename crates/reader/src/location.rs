@@ -32,7 +32,7 @@ pub struct RunLocation {
     pub kind: RunLocationKind,
     /// The name of the run, unless its files have one.
     pub run: String,
-    /// The name of the target (configuration under test). Ignored if the files name a target, or contain several.
+    /// The name of the target. Ignored if the files name a target, or contain several.
     pub target: String,
     /// The files that may have results. The run needs to be read again only if one of them changes.
     pub files: Vec<PathBuf>,

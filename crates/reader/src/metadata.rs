@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct TargetRunMetadata {
     /// When the run started. For results that were merged from several CI jobs, when the merge started.
     pub created: Timestamp,
-    /// How much of the test matrix (the set of targets, or configurations under test) the run covers.
+    /// How much of the test matrix (the set of targets) the run covers.
     pub scope: MatrixScope,
     /// The matrix that the run file defines.
     pub run_file: Option<RunFileOutline>,

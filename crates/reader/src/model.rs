@@ -43,7 +43,7 @@ pub struct Run {
     pub warnings: Vec<Warning>,
 }
 
-/// The results of one target (a configuration under test) in a run.
+/// The results of one target in a run.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct TargetRun {

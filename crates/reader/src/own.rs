@@ -1,7 +1,7 @@
 //! Finds and reads Multibeam's own runs in a results directory.
 //!
 //! A run's directory has its plan (`expected.json`), its summary (`run.json`), hidden state files, and a subdirectory
-//! for each target (configuration under test).
+//! for each target.
 
 mod opened;
 mod stored;

@@ -1,5 +1,5 @@
-//! Reads the results of a run's Sonobuoy-style plugins. A plugin's tests count as tests of the target (configuration
-//! under test) that it ran on, under the name `plugin NAME: TEST`.
+//! Reads the results of a run's Sonobuoy-style plugins. A plugin's tests count as tests of the target that it ran on,
+//! under the name `plugin NAME: TEST`.
 
 mod tree;
 

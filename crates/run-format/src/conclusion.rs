@@ -1,8 +1,7 @@
 //! Decides whether a job (one invocation of `multibeam run` or `merge`) passes, and with which exit status.
 //!
 //! The *verdict* is the raw result of the tests. The *conclusion* also considers the *triage*: retries, and the user's
-//! list of known failures. A *target* is one cluster configuration under test. All commands and reports get the
-//! conclusion from [`Conclusion::new`].
+//! list of known failures. All commands and reports get the conclusion from [`Conclusion::new`].
 
 use std::collections::BTreeSet;
 

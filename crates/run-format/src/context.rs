@@ -1,5 +1,5 @@
-//! `context.json`: details that Ginkgo's report lacks about a target (one cluster configuration under test): cluster
-//! versions and components, and the reasons for skipping specs.
+//! `context.json`: details that Ginkgo's report lacks about a target: cluster versions and components, and the reasons
+//! for skipping specs.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,5 @@
-//! `expected.json`: the targets (cluster configurations under test) for which a run, or a merge of runs, should produce
-//! results. The file is written before any result, so that the CI check `multibeam grid --gate` can detect missing
-//! results.
+//! `expected.json`: the targets for which a run, or a merge of runs, should produce results. The file is written before
+//! any result, so that the CI check `multibeam grid --gate` can detect missing results.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,4 @@
-//! The names of the files in a run's results directory, which has a subdirectory for each target (cluster configuration
-//! under test).
+//! The names of the files in a run's results directory, which has a subdirectory for each target.
 
 use std::path::{Component, Path, PathBuf};
 

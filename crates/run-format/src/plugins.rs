@@ -1,5 +1,4 @@
-//! The result files of Sonobuoy-style plugins, and `plugin.json`: the outcome of one plugin on one target (a cluster
-//! configuration under test).
+//! The result files of Sonobuoy-style plugins, and `plugin.json`: the outcome of one plugin on one target.
 //!
 //! ```text
 //! TARGET/plugins/NAME/plugin.json

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 pub struct Problem {
     /// The kind of problem.
     pub kind: ProblemKind,
-    /// The name of the target (cluster configuration under test); empty if the problem concerns the whole run.
+    /// The name of the target; empty if the problem concerns the whole run.
     pub target: String,
     /// The target's `--repeat` round, from 1.
     pub round: u32,

@@ -1,7 +1,7 @@
 //! A run's state, spec counts, and result, as every output displays them.
 //!
 //! The *verdict* is the raw result of the tests. The *conclusion* also considers known failures, and decides whether
-//! the job (the `multibeam` invocation) passes. A *target* is one cluster configuration under test.
+//! the job (the `multibeam` invocation) passes.
 
 mod counts;
 mod failure;

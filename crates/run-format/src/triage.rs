@@ -1,8 +1,7 @@
 //! `triage.json`: whether a run's failures reproduce, which were known failures, and other problems in the run's
 //! reports. This file and `run.json` decide whether the job passes; see [`Conclusion`](crate::Conclusion).
 //!
-//! A *target* is one cluster configuration under test. A *round* is one repetition of its specs. The *notes file* is
-//! the user's list of known failures.
+//! A *round* is one repetition of its specs. The *notes file* is the user's list of known failures.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;

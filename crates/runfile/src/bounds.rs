@@ -10,8 +10,8 @@ pub use multibeam_document::bounds::{
 /// 128 KiB.
 pub(crate) const MAX_EXPANDED_BYTES: usize = 64 * 1024;
 
-/// Maximum number of targets (cluster configurations under test) after matrices are expanded. Each target needs its own
-/// processes and report. A nightly matrix of 3 versions × 4 CNIs × 3 proxy modes has 36.
+/// Maximum number of targets after matrices are expanded. Each target needs its own processes and report. A nightly
+/// matrix of 3 versions × 4 CNIs × 3 proxy modes has 36.
 pub const MAX_TARGETS: usize = 256;
 
 /// Maximum number of clusters per target.

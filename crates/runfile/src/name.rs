@@ -1,5 +1,4 @@
-//! Validates the names in a run file: of runs, targets (cluster configurations under test), clusters, matrix axes,
-//! labels, and environment variables.
+//! Validates the names in a run file: of runs, targets, clusters, matrix axes, labels, and environment variables.
 
 /// Longest name of a target, in characters. Its directory name has at most as many bytes, well
 /// below the 255 of common file systems.

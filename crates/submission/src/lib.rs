@@ -2,8 +2,8 @@
 //! title and body of the pull request.
 //!
 //! A [`ProductFile`] describes the product for all releases; if there is none, [`ask`] prompts for its content.
-//! [`plan()`] maps each target (a configuration under test) in a run's `run.json` to a submission. [`product_yaml`],
-//! [`render_readme`], and [`pull_request`] generate the texts that accompany the run's `e2e.log` and `junit_01.xml`.
+//! [`plan()`] maps each target in a run's `run.json` to a submission. [`product_yaml`], [`render_readme`], and
+//! [`pull_request`] generate the texts that accompany the run's `e2e.log` and `junit_01.xml`.
 //!
 //! Those modules open no files and read no clock: the same run and product file give the same bytes. The others do the
 //! I/O of `verify` and [`bundle`]: they run suites to list their tests, make web requests, and write submissions. The

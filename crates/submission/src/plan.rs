@@ -1,4 +1,4 @@
-//! Plans one CNCF conformance submission for each target (a configuration under test) of the given runs.
+//! Plans one CNCF conformance submission for each target of the given runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -25,7 +25,7 @@ pub struct ParsedProductFile {
     pub warnings: Diagnostics,
 }
 
-/// A product description, with overrides for individual releases and targets (configurations under test).
+/// A product description, with overrides for individual releases and targets.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProductFile {
     /// Releases that can be certified now; empty when the file does not say.

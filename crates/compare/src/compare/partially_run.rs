@@ -1,5 +1,5 @@
-//! Finds specs with a result in only some of the compared targets (configurations under test). Suite versions have
-//! different specs, and some specs skip themselves.
+//! Finds specs with a result in only some of the compared targets. Suite versions have different specs, and some specs
+//! skip themselves.
 
 use multibeam_reader::test::title;
 use std::cmp::Reverse;

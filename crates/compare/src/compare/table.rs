@@ -1,4 +1,4 @@
-//! The table behind a comparison of test results: each test with its outcome in each target (configuration under test).
+//! The table behind a comparison of test results: each test with its outcome in each target.
 
 use multibeam_reader::groups::Failure;
 use multibeam_reader::{Run, TargetRun, TargetRunStatus, Test, TestRole};

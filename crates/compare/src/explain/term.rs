@@ -1,5 +1,5 @@
-//! A term is a predicate on the labels of a target (a configuration under test), such as `cni=cilium`. Terms are
-//! combined to explain why a spec fails in only some targets.
+//! A term is a predicate on the labels of a target, such as `cni=cilium`. Terms are combined to explain why a spec
+//! fails in only some targets.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Finds the specs that are selected but run in no target (configuration under test).
+//! Finds the specs that are selected but run in no target.
 
 use std::collections::{BTreeMap, BTreeSet};
 

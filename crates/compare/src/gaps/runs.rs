@@ -1,5 +1,5 @@
-//! Compares the targets (configurations under test) of several runs, and finds their coverage gaps: specs that have
-//! stopped running, or run in no target.
+//! Compares the targets of several runs, and finds their coverage gaps: specs that have stopped running, or run in no
+//! target.
 
 use std::collections::BTreeMap;
 

@@ -85,8 +85,8 @@ fn title(group: &FailureGroup) -> String {
         .map_or_else(|| words::describe_explanation(group).headline, Cause::headline)
 }
 
-/// A table that shows in which targets (configurations under test) each group of failing specs fails. The target
-/// columns have rotated headings (`Column::Turned`).
+/// A table that shows in which targets each group of failing specs fails. The target columns have rotated headings
+/// (`Column::Turned`).
 fn overview(comparison: &Comparison) -> Markup {
     if comparison.groups.is_empty() {
         return html! {};

@@ -1,5 +1,4 @@
-//! Writes one JUnit file for a test matrix. Each cell of the matrix is a *target*: one cluster configuration under
-//! test.
+//! Writes one JUnit file for a test matrix. Each cell of the matrix is a target.
 
 use std::io::{BufWriter, Write};
 

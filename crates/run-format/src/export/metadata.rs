@@ -1,4 +1,4 @@
-//! The metadata that the Sonobuoy and TestGrid exports need about a target (one cluster configuration under test).
+//! The metadata that the Sonobuoy and TestGrid exports need about a target.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! Exports the results of a target (one cluster configuration under test) as a tarball like those of
-//! `sonobuoy retrieve`.
+//! Exports the results of a target as a tarball like those of `sonobuoy retrieve`.
 //!
 //! The layout is that of Sonobuoy v0.57 (`pkg/client/results` and `pkg/discovery` of
 //! vmware-tanzu/sonobuoy).

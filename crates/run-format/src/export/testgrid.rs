@@ -1,5 +1,5 @@
-//! Exports the results of a target (one cluster configuration under test) as a build directory for TestGrid and Prow's
-//! Spyglass: `started.json`, `finished.json`, `build-log.txt`, and `artifacts/junit_01.xml`.
+//! Exports the results of a target as a build directory for TestGrid and Prow's Spyglass: `started.json`,
+//! `finished.json`, `build-log.txt`, and `artifacts/junit_01.xml`.
 //!
 //! The fields are those of TestGrid's `metadata/job.go` (GoogleCloudPlatform/testgrid), which Prow calls the
 //! source of truth. The metadata in `finished.json` can be shown in the column headers of a grid.

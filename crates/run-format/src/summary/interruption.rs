@@ -11,7 +11,7 @@ use super::last_activity;
 use crate::run_json::{RunJson, TargetJson};
 use crate::stored::includes_stop;
 
-/// Identifies which specs of a target (one cluster configuration under test) a stop or a cancellation interrupted.
+/// Identifies which specs of a target a stop or a cancellation interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Interruption {
     /// The names, with whitespace collapsed, of specs that are `interrupted` because they timed out or were lost.

@@ -1,4 +1,4 @@
-//! Resolves the `clusters` of a run file's target (one configuration under test), and checks them for duplicates.
+//! Resolves the `clusters` of a run file's target, and checks them for duplicates.
 
 use std::collections::BTreeMap;
 use std::fmt;

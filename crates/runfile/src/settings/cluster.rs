@@ -1,5 +1,5 @@
-//! The run file's `clusters` key: the clusters that a target (one configuration under test) runs on. Each cluster has
-//! workers, and each worker starts several suite processes.
+//! The run file's `clusters` key: the clusters that a target runs on. Each cluster has workers, and each worker starts
+//! several suite processes.
 
 use multibeam_document::diagnostic::DiagnosticSink;
 use multibeam_document::table::{AUTO, Object, Ty, optional, required};

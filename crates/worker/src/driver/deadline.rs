@@ -1,6 +1,6 @@
 //! Enforces Ginkgo's suite timeout across processes. Each process counts the timeout from its own start, so the
 //! replacement of a timed-out process would get the full time again. Therefore the first spec that is skipped because
-//! of the timeout ends the suite for the whole target (the configuration under test).
+//! of the timeout ends the suite for the whole target.
 
 use multibeam_ginkgo::protocol::SuiteReport;
 use multibeam_ginkgo::report::GoTime;

@@ -13,8 +13,7 @@ const UNMERGED_RUNS: usize = 30;
 /// The maximum number of rows per target for specs that have stopped running.
 const MAX_STOPPED_ROWS: usize = 100;
 
-/// For each target (configuration under test), a table of the tests that did not always pass, and the durations of the
-/// other tests.
+/// For each target, a table of the tests that did not always pass, and the durations of the other tests.
 pub(super) fn render_test_tables(
     grid: &Grid<'_>,
     report: &GateReport,
