@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use active_checks::{CheckResults, CheckRunner};
 use futures::future::join3;
-use multibeam_probe::needs::{Checkup, DoctorTrust, NEEDS, Need, UnmetNeed};
+use multibeam_probe::needs::{Checkup, DoctorTrust, NEEDS, UnmetNeed};
 pub use objects::{read_namespace_objects, timestamp_seconds_ago};
 use tokio::time::timeout;
 

@@ -35,8 +35,8 @@ impl<'a> FastEventParser<'a> {
     /// Parses a line; `None` if it is not in the API server's exact format.
     pub(super) fn read(&mut self, line: &'a str) -> Option<AuditRecord<'a>> {
         let mut cursor = LineCursor(line);
-        let mut record = AuditRecord::default();
-        record.api_version = cursor.text(r#"{"kind":"Event","apiVersion":"#)?;
+        let api_version = cursor.text(r#"{"kind":"Event","apiVersion":"#)?;
+        let mut record = AuditRecord { api_version, ..AuditRecord::default() };
         cursor.text(r#","level":"#)?;
         record.audit_id = cursor.text(r#","auditID":"#)?;
         cursor.text(r#","stage":"#)?;
