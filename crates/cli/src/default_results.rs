@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::run_file::disk::PathChecks;
-use multibeam_runner::run_file::load::{SourceFile, load_run_file, validate_run_file};
+use multibeam_runner::run_file::load::load_run_file;
+use multibeam_support::notice::Notices;
 
 use crate::args::suggest::run_file_tip;
 use crate::args::{Command, ConformanceArgs, ConformanceCommand, HistoryCommand, RunLocation};
@@ -20,7 +21,7 @@ pub(crate) fn with_run_file_hint(
     command: &str,
     selects_nothing: bool,
 ) -> CliError {
-    run_file_tip(command).into_iter().filter(|_| selects_nothing).fold(error, CliError::hint)
+    if selects_nothing && let Some(tip) = run_file_tip(command) { error.hint(tip) } else { error }
 }
 
 /// Sets the results directory unless the user named one, so that all commands in one working directory find the same
@@ -77,8 +78,8 @@ pub(crate) fn resolve_results_dir(command: &mut Command) -> Result<(), CliError>
 /// The results directory that a run file configures, or `None` if the file is invalid. The file's errors are not
 /// reported here, but when a run uses the file.
 fn configured_results_dir(file: &Path) -> Option<PathBuf> {
-    let (run_file, _) = validate_run_file(SourceFile::read(file).ok()?, None, PathChecks::NOTHING);
-    Some(run_file?.results_dir_for(&Default::default()).to_owned())
+    let run_file = load_run_file(file, None, PathChecks::NOTHING, &Notices::default()).ok()?;
+    Some(run_file.results_dir_for(&Default::default()).to_owned())
 }
 
 /// Whether a file can be read again. Standard input and pipes cannot.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use multibeam_durations::{DurationEstimator, History, Labels};
 use multibeam_model::TargetId;
-use multibeam_model::idle_waits::are_skipped;
 use multibeam_model::run::RunSpec;
 use multibeam_rt::backoff::{Recover as _, Recovery};
 use tonic::Status;
@@ -43,8 +42,9 @@ impl ExpectedDurations {
             }
         };
         let targets = spec.targets.iter();
-        let targets =
-            targets.map(|target| (target.labels.clone(), are_skipped(&target.suite))).collect();
+        let targets = targets
+            .map(|target| (target.labels.clone(), target.suite.worker.skips_idle_waits))
+            .collect();
         let extra_history = Arc::clone(extra_history);
         // Processing a large history on this thread would delay heartbeats.
         let durations = tokio::task::spawn_blocking(move || {

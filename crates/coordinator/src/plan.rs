@@ -11,7 +11,6 @@ use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::load::{AUTO, Load, MAX_PROCESSES};
 use multibeam_model::plan::{BuiltInLimit, GroupPlan, TargetPlan};
 use multibeam_model::run::{ClusterSpec, Limits, RunSpec, SpecTimeout, TagLimit};
-use multibeam_model::worker_options::runs_as_ginkgo;
 use multibeam_model::{ClusterId, GroupId, TargetId};
 pub use multibeam_sched::ConcurrencyBounds;
 use multibeam_sched::Hints;
@@ -68,7 +67,7 @@ pub fn plan_with_built_in_limits(
     durations: &DurationEstimator,
 ) -> TargetPlan {
     let mut plan = target_plan(target, catalog, durations, &run.limits);
-    if run.targets.get(target.0 as usize).is_some_and(|target| runs_as_ginkgo(&target.suite)) {
+    if run.targets.get(target.0 as usize).is_some_and(|target| target.suite.worker.runs_as_ginkgo) {
         return plan;
     }
     // A built-in limit can restrict a group to Ginkgo's process 1, as it does for disruptive groups. Groups with

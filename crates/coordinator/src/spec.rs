@@ -1,12 +1,8 @@
 //! Parses and validates a run's configuration (`RunSpec`).
 
-use std::time::Duration;
-
+use multibeam_model::run::NO_TIME_LIMIT;
 use multibeam_model::run::RunSpec;
 use tonic::Status;
-
-/// A sanity limit for each of a run's timeouts. Run files have their own, stricter limit of one day.
-const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 86_400);
 
 /// Parses a run's configuration as stored in the ledger. Cluster numbers are checked, because they are later used as
 /// indexes.
@@ -20,8 +16,8 @@ pub fn parse_run_spec(bytes: &[u8]) -> Result<RunSpec, Status> {
     let limits = &spec.limits;
     let timeouts =
         [limits.lease, limits.heartbeat, limits.no_worker, limits.cluster_unready, limits.grace];
-    if timeouts.iter().any(|timeout| *timeout > MAX_TIMEOUT) {
-        let days = MAX_TIMEOUT.as_secs() / 86_400;
+    if timeouts.iter().any(|timeout| *timeout > NO_TIME_LIMIT) {
+        let days = NO_TIME_LIMIT.as_secs() / 86_400;
         return Err(Status::invalid_argument(format!(
             "the run waits too long: expected limits of at most {days} days"
         )));

@@ -7,11 +7,12 @@ use crate::human::{ByteSize, HumanDuration};
 use crate::render::quote;
 use crate::suggest;
 use crate::table::{AUTO, OFF, Object, Rule, Ty, UserDefinedKeys};
-use crate::yaml::{Kind, Node, NodeType, Pos, Span};
+use crate::yaml::{Kind, Node, NodeType, Span};
 
 /// Reports everything in `node` that does not match the type `ty`. `path` names the node in messages, such as
 /// `targets[0].name`.
 pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut DiagnosticSink<'_>) {
+    let subject = node.span.prefix(path);
     match ty {
         Ty::Const(text) => {
             if node.string() != Some(text) {
@@ -49,7 +50,7 @@ pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut DiagnosticSink<
                 match node.string() {
                     Some(actual) => {
                         let message =
-                            format!("{path}: expected {expected}, found {}", quote(actual));
+                            format!("{subject}expected {expected}, found {}", quote(actual));
                         sink.error(
                             Code::BadValue,
                             node.span,
@@ -65,7 +66,7 @@ pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut DiagnosticSink<
             Kind::List(items) => {
                 if items.len() < *min {
                     let message =
-                        format!("{path}: the list is empty, but needs at least {min} entry");
+                        format!("{subject}the list is empty, but needs at least {min} entry");
                     sink.error(Code::BadValue, node.span, message, None);
                 }
                 for (index, node) in items.iter().enumerate() {
@@ -147,10 +148,7 @@ fn shorten_key(key: &str) -> String {
 fn start_span(node: &Node) -> Span {
     match node.entries().first() {
         Some(entry) if !entry.merged => entry.key.span,
-        _ => {
-            let Pos { line, column } = node.span.start;
-            Span::at(line, column)
-        }
+        _ => node.span.start.span(1),
     }
 }
 
@@ -223,17 +221,23 @@ fn wrong_type(node: &Node, path: &str, expected: ExpectedType<'_>, sink: &mut Di
         Kind::Scalar { .. } => node.span,
         Kind::List(_) | Kind::Map(_) => start_span(node),
     };
-    let path = if path.is_empty() { "the file" } else { path };
+    let subject = span.prefix(if path.is_empty() { "the file" } else { path });
     let expected = expected.description();
-    sink.error(Code::WrongType, span, format!("{path}: expected {expected}, found {actual}"), hint);
+    sink.error(
+        Code::WrongType,
+        span,
+        format!("{subject}expected {expected}, found {actual}"),
+        hint,
+    );
 }
 
 /// Checks a `Ty::Ruled` value: a string that must satisfy a predicate.
 fn check_string_rule(node: &Node, rule: &Rule, path: &str, sink: &mut DiagnosticSink<'_>) {
+    let subject = node.span.prefix(path);
     match node.string() {
         None => wrong_type(node, path, ExpectedType::String, sink),
         Some(text) if !(rule.allows)(text) => {
-            let message = format!("{path}: {} is not {}", quote(text), rule.what);
+            let message = format!("{subject}{} is not {}", quote(text), rule.what);
             sink.error(Code::BadValue, node.span, message, Some(rule.hint.to_owned()));
         }
         Some(_) => {}
@@ -241,10 +245,11 @@ fn check_string_rule(node: &Node, rule: &Rule, path: &str, sink: &mut Diagnostic
 }
 
 fn check_integer(node: &Node, (min, max): (i64, i64), path: &str, sink: &mut DiagnosticSink<'_>) {
+    let subject = node.span.prefix(path);
     match node.integer() {
         None => wrong_type(node, path, ExpectedType::Integer, sink),
         Some(n) if n < i128::from(min) || n > i128::from(max) => {
-            let message = format!("{path}: {n} is not between {min} and {max}");
+            let message = format!("{subject}{n} is not between {min} and {max}");
             sink.error(Code::BadValue, node.span, message, None);
         }
         Some(_) => {}
@@ -272,13 +277,14 @@ fn check_duration(
     if allows_off && text == OFF {
         return;
     }
+    let subject = node.span.prefix(path);
     match text.parse::<HumanDuration>() {
         Err(error) => {
-            let message = format!("{path}: {} is not a duration", quote(text));
+            let message = format!("{subject}{} is not a duration", quote(text));
             sink.error(Code::BadValue, node.span, message, error.hint());
         }
         Ok(actual) if actual < min || actual > max => {
-            let message = format!("{path}: {actual} is not between {min} and {max}");
+            let message = format!("{subject}{actual} is not between {min} and {max}");
             let hint = allows_off.then(|| "\"off\" means no limit".to_owned());
             sink.error(Code::BadValue, node.span, message, hint);
         }
@@ -295,13 +301,14 @@ fn check_size(
     let Some(text) = quantity_text(node) else {
         return wrong_type(node, path, ExpectedType::Other("a size such as 64MiB"), sink);
     };
+    let subject = node.span.prefix(path);
     match text.parse::<ByteSize>() {
         Err(error) => {
-            let message = format!("{path}: {} is not a size", quote(text));
+            let message = format!("{subject}{} is not a size", quote(text));
             sink.error(Code::BadValue, node.span, message, error.hint());
         }
         Ok(actual) if actual < min || actual > max => {
-            let message = format!("{path}: {actual} is not between {min} and {max}");
+            let message = format!("{subject}{actual} is not between {min} and {max}");
             sink.error(Code::BadValue, node.span, message, None);
         }
         Ok(_) => {}

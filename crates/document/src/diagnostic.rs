@@ -6,7 +6,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::bounds::MAX_DIAGNOSTICS;
-use crate::position::{SourcePosition, Span, printable};
+use crate::position::{Origin, Pos, SourcePosition, Span, printable};
 
 /// How serious a finding is. An error stops the command, and a warning does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -101,6 +101,10 @@ pub struct Diagnostic {
     pub detail: Vec<String>,
     /// The text of the line, with control characters and secrets replaced.
     pub source: String,
+    /// The flag that gave the value, if it is not from the file. The message begins with it, and the position is in its
+    /// value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub flag: Option<String>,
 }
 
 /// All findings about one file, in the order of the file.
@@ -171,6 +175,8 @@ impl std::error::Error for Diagnostics {}
 pub struct DiagnosticSink<'a> {
     file: &'a str,
     lines: Vec<&'a str>,
+    /// The name and the shown text of each value that a flag gave.
+    flags: Vec<(String, String)>,
     items: Vec<Diagnostic>,
 }
 
@@ -183,7 +189,14 @@ impl<'a> DiagnosticSink<'a> {
             let line = line.strip_suffix('\r').unwrap_or(line);
             lines.extend(line.split('\r'));
         }
-        DiagnosticSink { file, lines, items: Vec::new() }
+        DiagnosticSink { file, lines, flags: Vec::new(), items: Vec::new() }
+    }
+
+    /// Gives a position to a value of `flag`. Findings may quote `shown_text`, which is empty if the value may be secret.
+    pub fn add_flag_value(&mut self, flag: &str, shown_text: &str) -> Span {
+        let start = Pos { origin: Origin::Flag(self.flags.len()), line: 1, column: 1 };
+        self.flags.push((flag.to_owned(), shown_text.to_owned()));
+        start.span(shown_text.chars().count())
     }
 
     /// Reports something that makes the file unusable.
@@ -221,7 +234,15 @@ impl<'a> DiagnosticSink<'a> {
 
     /// The position of a piece of the text, with its line.
     pub fn locate(&self, span: Span) -> SourcePosition {
-        let line = self.lines.get(span.start.line - 1).copied().unwrap_or_default();
+        let (flag, line) = match span.start.origin {
+            Origin::File => {
+                (None, self.lines.get(span.start.line - 1).copied().unwrap_or_default())
+            }
+            Origin::Flag(number) => {
+                let (flag, text) = &self.flags[number];
+                (Some(printable(flag)), text.as_str())
+            }
+        };
         let width = line.chars().count();
         let column = span.start.column;
         let end = if span.end.line == span.start.line { span.end.column } else { width + 1 };
@@ -230,6 +251,7 @@ impl<'a> DiagnosticSink<'a> {
             column,
             length: end.min(width + 1).saturating_sub(column).max(1),
             source: printable(&multibeam_model::secrets::mask_line(line)),
+            flag,
         }
     }
 
@@ -258,11 +280,14 @@ impl SourcePosition {
         message: &str,
         hint: Option<&str>,
     ) -> Diagnostic {
-        let Self { line, column, length, source } = self.clone();
+        let Self { line, column, length, source, flag } = self.clone();
         // Escape the message and the hint, because both may quote text from the file.
-        let message = printable(message);
+        let message = match &flag {
+            Some(flag) => format!("{flag}: {}", printable(message)),
+            None => printable(message),
+        };
         let hint = hint.map(printable);
         let detail = Vec::new();
-        Diagnostic { severity, code, line, column, length, message, hint, detail, source }
+        Diagnostic { severity, code, line, column, length, message, hint, detail, source, flag }
     }
 }

@@ -21,18 +21,20 @@ pub fn parse<T>(
     bytes: &[u8],
     read: impl FnOnce(&Node, &mut DiagnosticSink<'_>) -> T,
 ) -> Result<(T, Diagnostics), Diagnostics> {
-    match parse_best_effort(format, file_name, bytes, read) {
+    match parse_best_effort(format, file_name, bytes, |_, _| {}, read) {
         (Some(read), diagnostics) if !diagnostics.has_errors() => Ok((read, diagnostics)),
         (_, diagnostics) => Err(diagnostics),
     }
 }
 
 /// Like [`parse`], but returns the result of `read` even if the file has errors, so that callers can check it for more
-/// errors. There is no result if the file is unreadable or of another format.
+/// errors. There is no result if the file is unreadable or of another format. `patch` may change the tree before it is
+/// validated.
 pub fn parse_best_effort<T>(
     format: &Format,
     file_name: &str,
     bytes: &[u8],
+    patch: impl FnOnce(&mut Node, &mut DiagnosticSink<'_>),
     read: impl FnOnce(&Node, &mut DiagnosticSink<'_>) -> T,
 ) -> (Option<T>, Diagnostics) {
     if bytes.len() > MAX_FILE_BYTES {
@@ -49,8 +51,11 @@ pub fn parse_best_effort<T>(
         return (None, invalid_utf8_error(file_name, bytes));
     };
     let mut sink = DiagnosticSink::new(file_name, text);
-    let read = load_and_check(format, text, &mut sink).map(|root| read(&root, &mut sink));
-    (read, sink.finish())
+    let Some(mut root) = load_tree(format, text, &mut sink) else { return (None, sink.finish()) };
+    patch(&mut root, &mut sink);
+    check::check(&root, &Ty::Object(format.root), "", &mut sink);
+    let result = read(&root, &mut sink);
+    (Some(result), sink.finish())
 }
 
 /// Whether the file's `kind` is that of the format, whatever else is wrong with the file.
@@ -76,9 +81,8 @@ fn invalid_utf8_error(file_name: &str, bytes: &[u8]) -> Diagnostics {
     sink.finish()
 }
 
-/// Parses the YAML, and validates it against `format`. Returns the tree even if validation finds errors, and `None` if
-/// the text is invalid YAML, empty, or of another format.
-fn load_and_check(format: &Format, text: &str, sink: &mut DiagnosticSink<'_>) -> Option<Node> {
+/// Parses the YAML. `None` if the text is invalid YAML, empty, or of another format.
+fn load_tree(format: &Format, text: &str, sink: &mut DiagnosticSink<'_>) -> Option<Node> {
     if let Some((line, column)) = position_of(text, '\0') {
         let hint = "this is not a text file".to_owned();
         sink.error(Code::Syntax, Span::at(line, column), "a NUL character", Some(hint));
@@ -97,7 +101,6 @@ fn load_and_check(format: &Format, text: &str, sink: &mut DiagnosticSink<'_>) ->
     if matches!(root.kind, Kind::Map(_)) && !check_version_and_kind(format, &root, sink) {
         return None;
     }
-    check::check(&root, &Ty::Object(format.root), "", sink);
     Some(root)
 }
 

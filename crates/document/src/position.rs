@@ -3,9 +3,20 @@
 
 use multibeam_text::is_unsafe;
 
-/// A position in the file: line and column (in characters), both from 1.
+/// What gave a value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Origin {
+    /// The file.
+    File,
+    /// A flag, by the number that its [`DiagnosticSink`](crate::DiagnosticSink) gave to the value.
+    Flag(usize),
+}
+
+/// A position in the file, or in the value of a flag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Pos {
+    /// The text that the line and the column refer to.
+    pub origin: Origin,
     /// Line, from 1.
     pub line: usize,
     /// Column in characters, from 1.
@@ -24,8 +35,24 @@ pub struct Span {
 impl Span {
     /// A single character.
     pub fn at(line: usize, column: usize) -> Span {
-        let start = Pos { line, column };
-        Span { start, end: Pos { line, column: column + 1 } }
+        Pos { origin: Origin::File, line, column }.span(1)
+    }
+
+    /// Whether the value is written in the file, and not given by a flag.
+    pub fn is_in_file(self) -> bool {
+        self.start.origin == Origin::File
+    }
+
+    /// The beginning of a message about the value of `key`. It is empty for a flag, which is named in place of the key.
+    pub fn prefix(self, key: &str) -> String {
+        if self.is_in_file() { format!("{key}: ") } else { String::new() }
+    }
+}
+
+impl Pos {
+    /// The piece of this line that begins here, and has at least one character.
+    pub fn span(self, length: usize) -> Span {
+        Span { start: self, end: Pos { column: self.column + length.max(1), ..self } }
     }
 }
 
@@ -40,6 +67,8 @@ pub struct SourcePosition {
     pub length: usize,
     /// The text of the line, with control characters replaced.
     pub source: String,
+    /// The flag that gave the value, if it is not from the file.
+    pub flag: Option<String>,
 }
 
 /// Makes text safe for a terminal. Each control character becomes one visible character: no escape

@@ -4,9 +4,9 @@
 use std::fmt;
 use std::fmt::Write as _;
 
-use multibeam_text::{format_hint, shorten};
+use multibeam_text::{format_hint, shorten, with_hints};
 
-use crate::diagnostic::{Diagnostic, Diagnostics, Severity};
+use crate::diagnostic::{Code, Diagnostic, Diagnostics, Severity};
 pub use crate::position::printable;
 
 /// How much of a long source line is shown, in characters.
@@ -51,15 +51,20 @@ impl Styles {
 pub(crate) fn render(diagnostics: &Diagnostics, styles: &Styles) -> String {
     let file = printable(&diagnostics.file);
     let mut out = String::new();
-    for diagnostic in &diagnostics.items {
+    let (of_flags, in_file): (Vec<&Diagnostic>, Vec<&Diagnostic>) =
+        diagnostics.items.iter().partition(|diagnostic| diagnostic.flag.is_some());
+    for diagnostic in of_flags {
+        render_flag_diagnostic(&mut out, diagnostic);
+    }
+    for diagnostic in &in_file {
         render_diagnostic(&mut out, &file, diagnostic, styles);
     }
-    let count = |severity| {
-        diagnostics.items.iter().filter(|diagnostic| diagnostic.severity == severity).count()
-    };
     let mut parts = Vec::new();
-    for (n, word) in [(count(Severity::Error), "error"), (count(Severity::Warning), "warning")] {
-        parts.extend((n > 0).then(|| multibeam_text::count(n, word)));
+    for (severity, word) in [(Severity::Error, "error"), (Severity::Warning, "warning")] {
+        let count = in_file.iter().filter(|diagnostic| diagnostic.severity == severity).count();
+        if count > 0 {
+            parts.push(multibeam_text::count(count, word));
+        }
     }
     if diagnostics.omitted > 0 {
         parts.push(format!("{} more not shown", diagnostics.omitted));
@@ -68,6 +73,20 @@ pub(crate) fn render(diagnostics: &Diagnostics, styles: &Styles) -> String {
         let _ = writeln!(out, "{file}: {}", parts.join(", "));
     }
     out
+}
+
+/// A flag has no line to mark, so the wrong part of a pattern is quoted.
+fn render_flag_diagnostic(out: &mut String, diagnostic: &Diagnostic) {
+    let Diagnostic { severity, code, column, length, message, hint, source, .. } = diagnostic;
+    let mut text = format!("{severity}: {message}");
+    if matches!(code, Code::BadPattern | Code::BadLabelFilter) {
+        let marked: String = source.chars().skip(column - 1).take(*length).collect();
+        let _ = write!(text, ", at `{marked}`");
+    }
+    let _ = writeln!(out, "{}", with_hints(text, hint));
+    for line in &diagnostic.detail {
+        let _ = writeln!(out, "{}", printable(line));
+    }
 }
 
 fn render_diagnostic(out: &mut String, file: &str, diagnostic: &Diagnostic, styles: &Styles) {
@@ -146,7 +165,6 @@ impl fmt::Display for Diagnostics {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::diagnostic::Code;
 
     fn finding(source: &str, column: usize, length: usize) -> Diagnostics {
         let item = Diagnostic {
@@ -159,6 +177,7 @@ mod tests {
             hint: Some("did you mean \"kubeconfig\"?".into()),
             detail: Vec::new(),
             source: printable(source),
+            flag: None,
         };
         Diagnostics { file: "run.yaml".into(), items: vec![item], omitted: 0 }
     }

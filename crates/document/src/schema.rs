@@ -31,7 +31,7 @@ fn object_schema(object: &Object) -> Value {
     for field in object.fields {
         let mut value = type_schema(&field.ty);
         let map = value.as_object_mut().expect("every type's schema is a JSON object");
-        map.insert("description".into(), json!(field.doc));
+        map.insert("description".into(), json!(field.description()));
         properties.insert(field.key.into(), value);
     }
     let required: Vec<&str> = object.fields.iter().filter(|f| f.required).map(|f| f.key).collect();

@@ -27,6 +27,24 @@ pub struct Field {
     pub required: bool,
     /// The description in the JSON schema. Its first sentence is also the hint when a required key is missing.
     pub doc: &'static str,
+    /// The default value, with which the description ends.
+    pub default: Option<fn() -> String>,
+}
+
+impl Field {
+    /// The same key, with a default value in its description.
+    #[must_use]
+    pub const fn with_default(self, default: fn() -> String) -> Self {
+        Self { default: Some(default), ..self }
+    }
+
+    /// The whole description.
+    pub fn description(&self) -> String {
+        match self.default {
+            Some(default) => format!("{} Default {}.", self.doc, default()),
+            None => self.doc.to_owned(),
+        }
+    }
 }
 
 /// Keys that users choose themselves.
@@ -131,10 +149,10 @@ pub const OFF: &str = "off";
 
 /// A key that is required.
 pub const fn required(key: &'static str, ty: Ty, doc: &'static str) -> Field {
-    Field { key, ty, required: true, doc }
+    Field { key, ty, required: true, doc, default: None }
 }
 
 /// A key that can be left out.
 pub const fn optional(key: &'static str, ty: Ty, doc: &'static str) -> Field {
-    Field { key, ty, required: false, doc }
+    Field { key, ty, required: false, doc, default: None }
 }

@@ -7,9 +7,11 @@ mod entries;
 mod hint;
 mod load;
 mod node;
+mod write;
 
 pub use load::load;
 pub use node::{Entry, Kind, Node, Spanned};
+pub use write::write;
 
 pub use crate::position::{Pos, Span};
 pub(crate) use node::NodeType;

@@ -10,7 +10,8 @@ use multibeam_ginkgo::argv::given::{
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::render::{ConsoleSettings, Palette};
 use multibeam_kubernetes::{Cluster, ClusterAccess, Timeouts};
-use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
+use multibeam_model::run::NO_TIME_LIMIT;
+use multibeam_model::run::{ClusterSpec, Limits, RunSpec, SuiteSpec, TargetSpec};
 use multibeam_runfile::{MAX_RUN_OR_CLUSTER_NAME, is_target_name};
 use multibeam_runner::shards::Sharding;
 use multibeam_runner::suites::arguments::SuiteArguments;
@@ -26,9 +27,6 @@ use crate::suite::{
     DRY_RUN_FLAGS, GINKGO_ONLY_REPORT_FLAGS, SuiteInvocation, take_console_settings,
     take_report_flags,
 };
-
-/// A duration long enough to act as no time limit.
-const NO_TIME_LIMIT: Duration = Duration::from_secs(30 * 86_400);
 
 /// How long to try connecting to the suite's cluster. If that fails, the suite still runs, with a placeholder for the
 /// cluster.
@@ -100,7 +98,7 @@ pub(crate) async fn engine_run_config(
     let suite = SuiteSpec {
         binary: binary.to_string_lossy().into_owned(),
         args: other_args,
-        env: Default::default(),
+
         working_dir: Some(directory.to_string_lossy().into_owned()),
         focus,
         skip,
@@ -109,8 +107,7 @@ pub(crate) async fn engine_run_config(
         timeout: timeout
             .filter(|timeout| !timeout.is_zero())
             .map_or(NO_TIME_LIMIT, |timeout| Duration::from_secs_f64(timeout.as_secs_f64().ceil())),
-        flake_attempts: 1,
-        images: ImageSource::default(),
+        ..SuiteSpec::default()
     };
     let target = TargetSpec {
         name: name.clone(),
@@ -133,6 +130,7 @@ pub(crate) async fn engine_run_config(
         matrix_junit: false,
         disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         known_failures: Vec::new(),
+        has_checked_filters: false,
         pods: None,
     };
     Ok(EngineRunConfig {

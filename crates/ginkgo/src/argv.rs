@@ -16,8 +16,8 @@ use std::time::Duration;
 use multibeam_text::Hinted;
 use thiserror::Error;
 
-pub use flake::flake_attempts;
-pub(crate) use patterns::compact_skip_patterns;
+pub use flake::{FLAKE_ATTEMPTS_FLAGS, flake_attempts};
+pub(crate) use patterns::{compact_skip_patterns, distinguishing_patterns};
 pub use patterns::{exact_skip_patterns, quote_meta};
 
 pub use self::filters::Filters;
@@ -26,7 +26,7 @@ pub use self::filters::Filters;
 pub(crate) const MAX_ARGUMENT_BYTES: usize = 100 * 1024;
 
 /// Time limit for the whole suite. Ginkgo's own default of one hour is too short for a conformance run.
-pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+pub const DEFAULT_TIMEOUT: Duration = multibeam_model::run::DEFAULT_SUITE_TIMEOUT;
 
 /// A pattern that matches no spec, because every spec text starts with the suite description.
 const MATCHES_NOTHING: &str = "^multibeam selects nothing$";

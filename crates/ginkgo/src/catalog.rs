@@ -19,6 +19,8 @@ use crate::spec::{CodeLocation, SpecHeader, SpecKey, full_text, match_text};
 use crate::version::GinkgoVersion;
 
 pub use self::kubernetes::KUBERNETES_SUITE;
+pub use self::moved_tags::MOVED_TAGS;
+pub use self::names::NamedSelection;
 pub use self::storage::ReadError;
 pub use crate::argv::Filters;
 
@@ -386,7 +388,10 @@ impl Catalog {
 
 mod join;
 mod kubernetes;
+mod moved_tags;
+mod names;
 mod planned;
 mod storage;
 #[cfg(test)]
 mod tests;
+mod unused_filters;

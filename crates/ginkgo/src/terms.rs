@@ -51,6 +51,17 @@ pub fn split_alternatives(pattern: &str) -> Vec<&str> {
     }
 }
 
+/// Whether a pattern looks like the name of a spec, whose punctuation does not mean what the user thinks.
+pub fn is_pasted_name(pattern: &str) -> bool {
+    let has_regex_syntax =
+        ["\\", ".*", ".+", "|", "(?"].iter().any(|syntax| pattern.contains(syntax))
+            || pattern.starts_with('^')
+            || pattern.ends_with('$');
+    !has_regex_syntax
+        && pattern.split_whitespace().count() > 2
+        && pattern.contains(['[', '(', '+', '*', '?', '$', '^'])
+}
+
 fn sets_flags(group: &str) -> bool {
     let rest =
         group.strip_prefix("(?").map(|rest| rest.trim_start_matches(['i', 'm', 's', 'U', '-']));

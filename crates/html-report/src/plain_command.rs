@@ -3,8 +3,8 @@
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::argv::quote_meta;
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
+use multibeam_model::run::stored::is_worker_variable;
 use multibeam_model::secrets::redact_arguments;
-use multibeam_model::worker_options::is_worker_variable;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_reader::{TargetRun, Test, TestRole};
 use multibeam_run_format::{RunJson, TargetJson};

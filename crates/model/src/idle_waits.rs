@@ -4,7 +4,7 @@
 //! the result. With the option, placeholder pods with the right names end that wait. One more spec waits five minutes
 //! for nothing. With the option, it does so beside the parallel specs.
 
-use crate::run::{RunMode, RunSpec, SuiteSpec};
+use crate::run::{RunMode, RunSpec};
 use std::time::Duration;
 
 /// How long a spec waits.
@@ -56,8 +56,8 @@ pub const OVERLAPPING_SPEC: OverlappingSpec = OverlappingSpec {
     disturbing_flags: &["clean-start", "node-killer"],
 };
 
-/// The variable in the settings of a suite that turns the option on.
-pub const VARIABLE: &str = "MULTIBEAM_SKIP_IDLE_WAITS";
+/// The mode of a run with this option, unless it has another.
+pub(crate) const MODE: &str = "skip-idle-waits";
 
 /// The suite label that marks the report files of a run with this option, even after they are copied elsewhere.
 pub const LABEL: &str = "multibeam-skip-idle-waits";
@@ -65,25 +65,10 @@ pub const LABEL: &str = "multibeam-skip-idle-waits";
 /// Why a run with this option cannot be used for certification.
 pub const NOT_CERTIFIABLE: &str = "it skips idle waits with placeholder pods";
 
-/// Whether the option is on for a suite.
-pub fn are_skipped(suite: &SuiteSpec) -> bool {
-    suite.env.get(VARIABLE).is_some_and(|value| value == "1")
-}
-
-/// Whether the user's own variables turn the option on.
-pub fn is_enabled_in(env: &[(String, String)]) -> bool {
-    env.iter().any(|(name, value)| name == VARIABLE && value == "1")
-}
-
-/// Turns the option on for a suite.
-pub fn enable_skipping(suite: &mut SuiteSpec) {
-    suite.env.insert(VARIABLE.to_owned(), "1".to_owned());
-}
-
 /// Marks a run that uses the option as not certifiable by giving it a mode, unless it already has one.
 pub fn set_run_mode(run: &mut RunSpec) {
-    if run.targets.iter().any(|target| are_skipped(&target.suite)) {
+    if run.targets.iter().any(|target| target.suite.worker.skips_idle_waits) {
         let cannot_certify = Some(NOT_CERTIFIABLE.to_owned());
-        run.mode.get_or_insert(RunMode { name: "skip-idle-waits".to_owned(), cannot_certify });
+        run.mode.get_or_insert(RunMode { name: MODE.to_owned(), cannot_certify });
     }
 }

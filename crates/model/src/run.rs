@@ -1,10 +1,29 @@
 //! The resolved configuration of a run, with every default applied and every matrix expanded.
 
+pub mod stored;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_text::HintedText;
 use serde::{Deserialize, Serialize};
+
+use crate::idle_waits;
+use crate::round::is_repeat_mode;
+
+/// The longest time that a run may wait for anything. It also stands for "no limit".
+pub const NO_TIME_LIMIT: Duration = Duration::from_hours(30 * 24);
+
+/// The time limit for a whole suite, the same as in Kubernetes' conformance image. Ginkgo's own default is one hour,
+/// after which it reports all remaining specs as skipped.
+pub const DEFAULT_SUITE_TIMEOUT: Duration = Duration::from_hours(24);
+
+/// How much output of a suite process is kept on disk. The default fits a whole conformance run (about 20 MiB), but
+/// keeps a spec that prints endlessly from filling the disk.
+pub const DEFAULT_SPOOL_LIMIT: u64 = 64 << 20;
+
+/// The size of the [`SpecNames`] of all targets together. A run travels as one message.
+pub const MAX_SPEC_NAME_BYTES: usize = 32 << 20;
 
 /// A whole run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -42,6 +61,36 @@ pub struct RunSpec {
     /// For each target, the names of specs that may fail without failing the job, as the user wrote them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub known_failures: Vec<Vec<String>>,
+    /// Whether the user has been warned of filters without effect before the run was submitted. That needs its suites.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_checked_filters: bool,
+}
+
+impl RunSpec {
+    /// Whether the user wrote the filters. Presets and reruns bring their own.
+    pub fn has_user_filters(&self) -> bool {
+        let is_preset =
+            |mode: &RunMode| mode.name != idle_waits::MODE && !is_repeat_mode(Some(mode));
+        self.rerun_of.is_none() && !self.mode.as_ref().is_some_and(is_preset)
+    }
+
+    /// Checks that the names of specs are within [`MAX_SPEC_NAME_BYTES`].
+    ///
+    /// # Errors
+    /// The message for the user.
+    pub fn check_size_of_names(&self) -> Result<(), HintedText> {
+        let names = self.targets.iter().flat_map(|target| target.suite.names.all());
+        if names.map(String::len).sum::<usize>() <= MAX_SPEC_NAME_BYTES {
+            return Ok(());
+        }
+        Err(HintedText::new(
+            format!(
+                "expected at most {} MiB of spec names in all targets and rounds together",
+                MAX_SPEC_NAME_BYTES >> 20
+            ),
+            "shorten the lists, or give each target a run of its own with --target",
+        ))
+    }
 }
 
 /// When Kubernetes' disruptive specs outside of conformance may run. They reboot nodes and stop components.
@@ -68,6 +117,7 @@ impl DisruptiveSpecs {
     pub fn objection(self, suite: &SuiteSpec) -> Option<HintedText> {
         let has_filter =
             suite.focus.iter().chain(&suite.label_filter).any(|text| !text.trim().is_empty())
+                || suite.names.selects_specs()
                 || suite
                     .args
                     .iter()
@@ -185,7 +235,8 @@ pub struct TargetSpec {
 
 /// A suite binary and how to call it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+// The traits are implemented in `stored`.
+#[serde(remote = "Self", rename_all = "camelCase")]
 pub struct SuiteSpec {
     /// The binary's path on the worker's host. A worker can be configured to use another path for a target.
     pub binary: String,
@@ -208,6 +259,84 @@ pub struct SuiteSpec {
     /// Where the images of its specs come from.
     #[serde(default, skip_serializing_if = "ImageSource::is_usual")]
     pub images: ImageSource,
+    /// Names that narrow what the filters select.
+    #[serde(default, skip_serializing_if = "SpecNames::is_empty")]
+    pub names: SpecNames,
+    /// How workers treat the suite and its cluster.
+    #[serde(skip)]
+    pub worker: WorkerOptions,
+}
+
+impl Default for SuiteSpec {
+    fn default() -> Self {
+        Self {
+            binary: PodSpec::default().suite,
+            args: Vec::new(),
+            env: BTreeMap::new(),
+            working_dir: None,
+            focus: Vec::new(),
+            skip: Vec::new(),
+            label_filter: None,
+            timeout: DEFAULT_SUITE_TIMEOUT,
+            flake_attempts: 1,
+            images: ImageSource::default(),
+            names: SpecNames::default(),
+            worker: WorkerOptions::default(),
+        }
+    }
+}
+
+/// Names of specs, which mean the same specs in every release of a suite.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SpecNames {
+    /// Names, or parts of names, of specs to run.
+    pub parts: Vec<String>,
+    /// Whole names of specs to run.
+    pub selected: Vec<String>,
+    /// Whole names of specs to leave out.
+    pub skipped: Vec<String>,
+}
+
+impl SpecNames {
+    /// Whether there is no name.
+    pub fn is_empty(&self) -> bool {
+        self.all().next().is_none()
+    }
+
+    /// Whether only named specs run.
+    pub fn selects_specs(&self) -> bool {
+        !self.parts.is_empty() || !self.selected.is_empty()
+    }
+
+    fn all(&self) -> impl Iterator<Item = &String> {
+        self.parts.iter().chain(&self.selected).chain(&self.skipped)
+    }
+}
+
+/// How workers treat a suite and its cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WorkerOptions {
+    /// Whether the cluster is probed.
+    pub probe: ProbeMode,
+    /// Whether [idle waits](idle_waits) are skipped.
+    pub skips_idle_waits: bool,
+    /// Whether the suite runs as under `ginkgo`: no flags about the cluster's nodes are added, and only serial specs run
+    /// alone.
+    pub runs_as_ginkgo: bool,
+}
+
+/// Whether a run probes its clusters, that is, starts a few pods to check networking, DNS, admission, and controllers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ProbeMode {
+    /// The run does not probe its clusters.
+    Off,
+    /// The run warns about the faults that its probes find.
+    #[default]
+    Warn,
+    /// The run warns, and ends if its first probe finds a fault.
+    Require,
 }
 
 /// Where the images of a suite's specs come from. Discovery does not need it.
@@ -348,14 +477,20 @@ impl Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
+            // After two losses, a group is suspected of causing them, so its third attempt runs alone on a worker.
             attempts: 3,
+            // Outlasts the restart of a network switch, or a paused virtual machine, yet is short for an hour's run.
             lease: Duration::from_secs(60),
+            // A dozen heartbeats can be lost before the lease ends.
             heartbeat: Duration::from_secs(5),
+            // Long enough to reschedule a pod and pull its image.
             no_worker: Duration::from_secs(600),
+            // Long enough for a control plane node to restart.
             cluster_unready: Duration::from_secs(300),
+            // Ginkgo's default grace period.
             grace: Duration::from_secs(30),
             spec_timeouts: Vec::new(),
-            spool: 64 << 20,
+            spool: DEFAULT_SPOOL_LIMIT,
             cleanup: true,
             concurrency: Concurrency::default(),
         }

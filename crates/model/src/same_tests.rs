@@ -90,7 +90,7 @@ fn merge_by_key<'a, K: Ord>(
 /// The part of a text that stays the same when the tags of the test change. It includes tags such as
 /// `[Driver: nfs]` and `[Testpattern: Dynamic PV (ext4)]`, which distinguish tests that are generated from
 /// one text.
-fn without_changing_tags(text: &str) -> String {
+pub(crate) fn without_changing_tags(text: &str) -> String {
     let mut key = lowercase_without_tags(text);
     for tag in tag_set(without_ginkgo_suffixes(text)).iter().filter(|tag| is_variant(tag)) {
         key.push('\n');

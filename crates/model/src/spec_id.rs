@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
 
-use crate::same_tests::newest_test_names;
+use crate::same_tests::{newest_test_names, without_changing_tags};
 use crate::spec_text::{
     TestKey, collapse_white_space, lowercase_without_tags, matches_query, without_ginkgo_suffixes,
 };
@@ -56,8 +56,13 @@ pub struct SpecList {
     texts: Vec<String>,
     /// For each spec of an Ordered container, the position of the container's first spec.
     containers: BTreeMap<usize, usize>,
-    keys: OnceLock<Vec<TestKey>>,
+    by_text: OnceLock<Index<String>>,
+    by_key: OnceLock<Index<TestKey>>,
+    by_lasting_text: OnceLock<Index<String>>,
 }
+
+/// The positions of the specs with each key.
+type Index<K> = BTreeMap<K, Vec<usize>>;
 
 impl SpecId {
     /// Creates an id from the text that Ginkgo's filters match, and the spec's labels.
@@ -135,8 +140,8 @@ impl SpecList {
         }
     }
 
-    /// The positions of the specs that a name refers to. Tries an exact match, then a match with reordered tags, and
-    /// finally a partial match (for users) or a match across releases (for tools). The first step that finds any spec
+    /// The positions of the specs that a name refers to. Tries an exact match, then a match with reordered tags,
+    /// then a partial match (only for users), and finally a match across releases. The first step that finds any spec
     /// decides.
     pub fn resolve(&self, query: &str, source: NameSource) -> Vec<usize> {
         let name = collapse_white_space(query);
@@ -148,7 +153,9 @@ impl SpecList {
             self.match_exact(&name, source).or_else(|| self.match_exact(without_markers, source));
         let matches = matches.or_else(|| self.match_reordered_tags(without_markers)).or_else(
             || match source {
-                NameSource::User => self.match_partial(without_markers),
+                NameSource::User => self
+                    .match_partial(without_markers)
+                    .or_else(|| self.match_other_release(without_markers)),
                 NameSource::Tool => self.match_other_release(without_markers),
             },
         );
@@ -163,27 +170,43 @@ impl SpecList {
             .collect()
     }
 
-    fn match_exact(&self, name: &str, source: NameSource) -> Option<Vec<usize>> {
-        let equals_text = |index: usize| self.texts[index] == name;
-        let equals_text_with_labels = |index: usize| {
-            name.strip_prefix(&self.texts[index])
-                .is_some_and(|rest| self.specs[index].matches_suffix(rest))
-        };
-        match source {
-            NameSource::Tool => self
-                .non_empty_positions(|index| equals_text(index) || equals_text_with_labels(index)),
-            NameSource::User => self
-                .non_empty_positions(|index| equals_text(index) && equals_text_with_labels(index))
-                .or_else(|| self.non_empty_positions(equals_text))
-                .or_else(|| self.non_empty_positions(equals_text_with_labels)),
+    /// Up to `count` texts that are like `name`, the closest first.
+    pub fn closest_texts(&self, name: &str, count: usize) -> Vec<&str> {
+        let name = trigrams(name);
+        let mut scored = Vec::new();
+        for text in self.texts.iter().collect::<BTreeSet<_>>() {
+            let other = trigrams(text);
+            let shared = name.iter().filter(|trigram| other.binary_search(trigram).is_ok()).count();
+            // A part of a name is close to a long text that has it, so the length of the text only breaks ties.
+            if shared > 0 && shared * 2 >= name.len() {
+                scored.push((name.len() - shared, other.len(), text.as_str()));
+            }
         }
+        scored.sort_unstable();
+        scored.into_iter().take(count).map(|(.., text)| text).collect()
+    }
+
+    fn match_exact(&self, name: &str, source: NameSource) -> Option<Vec<usize>> {
+        let by_text = self.by_text.get_or_init(|| self.index_by(str::to_owned));
+        let with_text: BTreeSet<usize> = by_text.get(name).into_iter().flatten().copied().collect();
+        let mut with_labels: BTreeSet<usize> = BTreeSet::new();
+        let text_ends = name.match_indices(" [").map(|(end, _)| end).chain([name.len()]);
+        for (text, suffix) in text_ends.map(|end| name.split_at(end)) {
+            let specs = by_text.get(text).into_iter().flatten();
+            with_labels.extend(specs.filter(|index| self.specs[**index].matches_suffix(suffix)));
+        }
+
+        let matches = match source {
+            NameSource::Tool => &with_text | &with_labels,
+            NameSource::User => [&with_text & &with_labels, with_text, with_labels]
+                .into_iter()
+                .find(|matches| !matches.is_empty())?,
+        };
+        (!matches.is_empty()).then(|| matches.into_iter().collect())
     }
 
     fn match_reordered_tags(&self, name: &str) -> Option<Vec<usize>> {
-        let keys =
-            self.keys.get_or_init(|| self.texts.iter().map(|text| TestKey::of(text)).collect());
-        let key = TestKey::of(name);
-        self.non_empty_positions(|index| keys[index] == key)
+        self.by_key.get_or_init(|| self.index_by(TestKey::of)).get(&TestKey::of(name)).cloned()
     }
 
     /// Matches specs whose text contains `part`.
@@ -208,9 +231,21 @@ impl SpecList {
     }
 
     fn match_other_release(&self, name: &str) -> Option<Vec<usize>> {
-        let names =
-            newest_test_names([vec![name], self.texts.iter().map(String::as_str).collect()]);
-        self.non_empty_positions(|index| self.texts[index] == names[name])
+        let by_lasting_text =
+            self.by_lasting_text.get_or_init(|| self.index_by(without_changing_tags));
+        let mut candidates = by_lasting_text.get(&without_changing_tags(name))?.clone();
+        let texts = candidates.iter().map(|index| self.texts[*index].as_str()).collect();
+        let newest = newest_test_names([vec![name], texts])[name];
+        candidates.retain(|index| self.texts[*index] == newest);
+        (!candidates.is_empty()).then_some(candidates)
+    }
+
+    fn index_by<K: Ord>(&self, key: fn(&str) -> K) -> Index<K> {
+        let mut index = Index::new();
+        for (position, text) in self.texts.iter().enumerate() {
+            index.entry(key(text)).or_default().push(position);
+        }
+        index
     }
 
     fn non_empty_positions(&self, predicate: impl Fn(usize) -> bool) -> Option<Vec<usize>> {
@@ -220,6 +255,15 @@ impl SpecList {
     fn positions(&self, predicate: impl Fn(usize) -> bool) -> Vec<usize> {
         (0..self.specs.len()).filter(|index| predicate(*index)).collect()
     }
+}
+
+/// The distinct runs of three bytes in a text without its tags, sorted.
+fn trigrams(text: &str) -> Vec<[u8; 3]> {
+    let mut trigrams: Vec<[u8; 3]> =
+        lowercase_without_tags(text).as_bytes().array_windows().copied().collect();
+    trigrams.sort_unstable();
+    trigrams.dedup();
+    trigrams
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@
 //! A file is read in four steps:
 //!
 //! 1. `multibeam_document` reads the text into a tree whose nodes have their positions;
-//! 2. it checks the tree against the tables in `settings`, which also give the [`schema()`];
+//! 2. once the flags' [`Patch`] has changed the tree, it checks that against the tables in `settings`, which also give the
+//!    [`schema()`];
 //! 3. `settings` reads the valid values into structs that still contain references;
 //! 4. `resolve` expands the matrices, and checks what depends on several values at once.
 //!
@@ -21,6 +22,7 @@ mod label_filter;
 mod mention;
 mod mode;
 mod name;
+mod patch;
 mod pattern;
 mod resolve;
 mod schema;
@@ -38,23 +40,27 @@ pub use multibeam_document::{Code, Diagnostic, Diagnostics, Severity, SourcePosi
 pub use name::is_label_key;
 pub use name::is_run_or_cluster_name;
 pub use name::{MAX_RUN_OR_CLUSTER_NAME, is_target_name, target_dir_name};
+pub use patch::{Flag, Merge, Patch, empty_run_file};
 pub use schema::{schema, schema_text};
 pub use settings::cluster::{AUTO_PROCESSES, Cluster, DEFAULT_PROCESSES, MAX_PROCESSES};
 pub use settings::concurrency::{Concurrency, ConcurrencyRule};
 pub use settings::coverage::{CLUSTER_NAME_PLACEHOLDER, Coverage};
 pub use settings::images::Images;
-pub use settings::limits::{DEFAULT_SPOOL_LIMIT, Limits};
-pub use settings::plugins::{PluginEntry, PluginList};
+pub use settings::limits::Limits;
+pub use settings::plugins::{DEFAULT_PLUGIN_TIMEOUT, PluginEntry, PluginList};
 pub use settings::pods::Pods;
 pub use settings::results::{DEFAULT_RESULTS_DIR, Results};
 use settings::run::RawRun;
 pub(crate) use settings::run::{API_VERSION, KIND};
-pub use settings::run::{Cleanup, DEFAULT_RUN_NAME, RunFile};
+pub use settings::run::{
+    Cleanup, DEFAULT_MAX_RETRIED_SPECS, DEFAULT_RETRY_TIME_LIMIT, DEFAULT_RUN_NAME, RunFile,
+};
 pub use settings::spec_timeout::{SpecTimeoutRule, SpecTimeouts};
 pub use settings::suite::Suite;
 pub use settings::target::Target;
 
-use multibeam_document::Format;
+use multibeam_document::yaml::Node;
+use multibeam_document::{DiagnosticSink, Format};
 use serde_json::Value;
 
 /// The format of run files.
@@ -112,7 +118,7 @@ pub fn parse_bytes(
     bytes: &[u8],
     mode: Option<Mode>,
 ) -> Result<ParsedRunFile, Diagnostics> {
-    match read(file_name, bytes, mode) {
+    match read(file_name, bytes, mode, &Patch::default()) {
         RunFileAnalysis { run: Some(run), found: warnings, mentions, .. } => {
             Ok(ParsedRunFile { run, warnings, mentions })
         }
@@ -120,29 +126,21 @@ pub fn parse_bytes(
     }
 }
 
-/// Reads as much of a run file as its errors allow.
-pub fn read(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileAnalysis {
-    read_contents(file_name, bytes, mode, false)
-}
-
-/// Like [`read`], for a run on Multibeam's services: a permanently deployed coordinator and its workers. The file need
-/// not name a suite, because each worker fetches the suite for its cluster's Kubernetes release.
-pub fn read_for_services(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileAnalysis {
-    read_contents(file_name, bytes, mode, true)
-}
-
-fn read_contents(
-    file_name: &str,
-    bytes: &[u8],
-    mode: Option<Mode>,
-    is_for_services: bool,
-) -> RunFileAnalysis {
+/// Reads as much of a run file as its errors allow, with the changes of `patch`.
+pub fn read(file_name: &str, bytes: &[u8], mode: Option<Mode>, patch: &Patch) -> RunFileAnalysis {
     let mut plugins = PluginList::default();
     let mut top_level_scalars = Vec::new();
     let mut skips = resolve::SkipsByTarget::new();
-    let (parsed, diagnostics) =
-        multibeam_document::parse_best_effort(&RUN_FILE_FORMAT, file_name, bytes, |root, sink| {
-            let raw = RawRun { is_for_services, ..settings::run::read(root, mode, sink) };
+    let apply_patch =
+        |root: &mut Node, sink: &mut DiagnosticSink<'_>| patch.apply(root, mode.is_some(), sink);
+    let (parsed, diagnostics) = multibeam_document::parse_best_effort(
+        &RUN_FILE_FORMAT,
+        file_name,
+        bytes,
+        apply_patch,
+        |root, sink| {
+            let raw =
+                RawRun { is_patched: !patch.is_empty(), ..settings::run::read(root, mode, sink) };
             let (mut run, mentions, resolved_plugins, resolved_skips) = resolve::resolve(raw, sink);
             (plugins, skips) = (resolved_plugins, resolved_skips);
             top_level_scalars.extend(root.entries().iter().filter_map(|entry| {
@@ -157,7 +155,8 @@ fn read_contents(
             }));
             run.coverage = settings::coverage::read(root, &run.targets, sink);
             (run, mentions.with_positions(|span| sink.locate(span)))
-        });
+        },
+    );
     let (run, mentions) = parsed.map(|(run, mentions)| (Some(run), mentions)).unwrap_or_default();
     RunFileAnalysis {
         run: run.filter(|_| !diagnostics.has_errors()),

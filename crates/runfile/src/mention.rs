@@ -21,7 +21,7 @@ pub struct ResourceMention {
 /// An external resource that a run file names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MentionedResource {
-    /// The suite binary of a target (one cluster configuration under test).
+    /// The suite binary of a target.
     Binary {
         /// The target's name; empty when it has none.
         target: String,
@@ -34,6 +34,16 @@ pub enum MentionedResource {
         target: String,
         /// The release, such as `v1.36.2`.
         release: String,
+    },
+    /// The suite of a target that names neither a binary nor a release, and so gets that of its clusters' release.
+    SuiteOfClusters {
+        /// The target's name; empty when it has none.
+        target: String,
+    },
+    /// A file with names of specs.
+    NameList {
+        /// The path.
+        path: String,
     },
     /// The SHA-256 that the suite of a target must have.
     Digest {
@@ -87,6 +97,8 @@ impl ResourceMentions {
         let (MentionedResource::Binary { path, .. }
         | MentionedResource::Digest { path, .. }
         | MentionedResource::Release { release: path, .. }
+        | MentionedResource::SuiteOfClusters { target: path }
+        | MentionedResource::NameList { path }
         | MentionedResource::WorkDir { path }
         | MentionedResource::Kubeconfig { path, .. }
         | MentionedResource::DockerConfig { path }
@@ -97,7 +109,23 @@ impl ResourceMentions {
     }
 
     /// Adds the resources that a target's suite names.
-    pub(crate) fn add_suite(&mut self, target: &str, raw: &RawSuite, suite: &Suite) {
+    pub(crate) fn add_suite(
+        &mut self,
+        target: &str,
+        target_span: Span,
+        raw: &RawSuite,
+        suite: &Suite,
+    ) {
+        if !raw.has_binary_or_release {
+            self.add(MentionedResource::SuiteOfClusters { target: target.to_owned() }, target_span);
+        }
+        for (values, paths) in
+            [(&raw.spec_list, &suite.spec_list), (&raw.skip_list, &suite.skip_list)]
+        {
+            for (value, path) in values.iter().flat_map(|list| &list.value).zip(paths) {
+                self.add(MentionedResource::NameList { path: path.clone() }, value.span);
+            }
+        }
         if let Some(value) = &raw.binary {
             let target = target.to_owned();
             let path = suite.binary.clone();

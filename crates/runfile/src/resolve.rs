@@ -1,5 +1,5 @@
-//! Resolves a parsed run file into a run: expands matrices into targets (cluster configurations under test), replaces
-//! `${...}` references, applies defaults, and finds duplicates.
+//! Resolves a parsed run file into a run: expands matrices into targets, replaces `${...}` references, applies
+//! defaults, and finds duplicates.
 
 mod clusters;
 mod expand;
@@ -45,12 +45,13 @@ pub(crate) fn resolve(
     }
     for target in &raw.targets {
         let suite = target.suite.with_defaults_from(&raw.suite).with_skips(&target.also_skip);
-        suite::check_row_independent(&suite, target, &raw, &mut expander);
+        suite::check_row_independent(&suite, &raw, &mut expander);
         let has_valid_references =
             expand::check_axis_references(&raw, target, &suite, &mut expander);
-        let Some(rows) = matrix_rows(target, &mut expander).filter(|_| has_valid_references) else {
+        let Some(rows) = matrix_rows(target, &mut expander) else { continue };
+        if !has_valid_references {
             continue;
-        };
+        }
         if run.targets.len() + rows.len() > MAX_TARGETS {
             let span = target.matrix.as_ref().map_or(target.span, |m| m.span);
             let message = format!("more than {MAX_TARGETS} targets in one run");
@@ -120,16 +121,16 @@ fn resolve_target(
     }
     let raw_suite = suite;
     let mut suite = suite::resolve(suite, row, raw, expander);
-    if let (Some(mode), Some(suite)) = (raw.run.mode, &mut suite) {
-        mode.apply_filters(raw_suite, suite, expander);
+    if let Some(mode) = raw.run.mode {
+        mode.apply_filters(raw_suite, &mut suite, expander);
     }
-    if let (Some(span), true, Some(suite)) = (raw.certified_span, raw.run.certified, &suite) {
-        suite::warn_if_unfiltered(suite, span, expander);
+    if raw.run.certified
+        && let Some(span) = raw.certified_span
+    {
+        suite::warn_if_unfiltered(&suite, span, expander);
     }
     let name = target.name.as_ref().map(|template| expander.expand(template, row, 0));
-    if let Some(suite) = &suite {
-        state.mentions.add_suite(name.as_deref().unwrap_or_default(), raw_suite, suite);
-    }
+    state.mentions.add_suite(name.as_deref().unwrap_or_default(), target.span, raw_suite, &suite);
     let clusters = clusters::resolve(raw, target, row, state, expander);
     let template = target.name.as_ref()?;
     let name = name?;
@@ -153,7 +154,7 @@ fn resolve_target(
         .map(|skip| [&skip.pattern, &skip.reason].map(|text| expander.expand(text, row, 0)));
     // Drop empty patterns, which Ginkgo treats as no filter.
     state.skips.insert(name.clone(), skips.filter(|[pattern, _]| !pattern.is_empty()).collect());
-    Some(Target { name, dir_name, labels, suite: suite?, clusters, matrix: row.clone() })
+    Some(Target { name, dir_name, labels, suite, clusters, matrix: row.clone() })
 }
 
 /// The directory names that are already in use.

@@ -47,7 +47,7 @@ impl Template {
     ) -> Option<Template> {
         let text = node.scalar()?;
         let has_no_references = !text.contains("${");
-        let verbatim = node.literal_text_start().filter(|_| has_no_references);
+        let verbatim = if has_no_references { node.literal_text_start() } else { None };
         let mut template = Template { span: node.span, verbatim, parts: Vec::new() };
         let mut literal = String::new();
         let mut is_valid = true;
@@ -99,11 +99,8 @@ impl Template {
 
     /// The position of a substring in the file. Falls back to the position of the whole YAML scalar.
     pub(crate) fn subspan(&self, from: usize, length: usize) -> Span {
-        let Some(Span { start: Pos { line, column }, .. }) = self.verbatim else {
-            return self.span;
-        };
-        let column = column + from;
-        Span { start: Pos { line, column }, end: Pos { line, column: column + length.max(1) } }
+        let Some(Span { start, .. }) = self.verbatim else { return self.span };
+        Pos { column: start.column + from, ..start }.span(length)
     }
 
     /// Whether the template is empty in every row.

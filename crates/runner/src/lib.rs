@@ -59,7 +59,7 @@ pub use setup::{doctor, run_file, suites};
 pub use error::{Error, ErrorKind};
 pub use multibeam_aggregator::render::{ReportFeedItem, SpecReportFeed};
 pub use multibeam_model as model;
-pub use multibeam_probe::Mode as ProbeMode;
+pub use multibeam_model::run::ProbeMode;
 pub use multibeam_run_format::Conclusion;
 pub use multibeam_runfile::Mode;
 pub use multibeam_runs::report_dir::ReportDir;

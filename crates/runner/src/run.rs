@@ -24,6 +24,7 @@ mod rerun;
 pub(crate) mod resolve;
 pub(crate) mod service_retries;
 mod setters;
+mod source;
 mod started;
 mod startup;
 mod steps;

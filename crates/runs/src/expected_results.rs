@@ -46,6 +46,9 @@ pub fn new_record(
         let flags = FILTER_FLAGS.map(|flag| take_flag_values(&mut suite.args.clone(), &[flag]));
         let filters = serde_json::json!([suite.focus, suite.skip, suite.label_filter, flags]);
         filter_digest.update(filters.to_string());
+        if !suite.names.is_empty() {
+            filter_digest.update(serde_json::json!(suite.names).to_string());
+        }
     }
     let is_unmerged = scope != MatrixScope::Merged;
     let targets = targets.iter().map(|target| {

@@ -32,6 +32,7 @@ mod progress;
 mod raw_output;
 mod rejoin;
 mod runs;
+mod selection;
 mod setup;
 mod shutdown;
 mod start;

@@ -7,7 +7,9 @@ use std::time::Duration;
 use multibeam_model::link::{
     CoordinatorMessage, Prepare, ProcessOrder, SessionFact, StartProcess, StopMode,
 };
-use multibeam_model::run::{Concurrency, ImageSource, Limits, SpecTimeout, SuiteSpec};
+use multibeam_model::run::{
+    Concurrency, ImageSource, Limits, SpecNames, SpecTimeout, SuiteSpec, WorkerOptions, stored,
+};
 use multibeam_model::{AttemptId, Epoch, GroupId, Moment, RunId, SessionId, TargetId};
 
 use super::shared::nanos;
@@ -128,6 +130,7 @@ impl FromWire<wire::Prepare> for Prepare {
 
 impl From<SuiteSpec> for wire::SuiteSpec {
     fn from(suite: SuiteSpec) -> Self {
+        let suite = stored::encode(suite);
         Self {
             binary: suite.binary,
             args: suite.args,
@@ -140,13 +143,16 @@ impl From<SuiteSpec> for wire::SuiteSpec {
             flake_attempts: suite.flake_attempts,
             repo_list: suite.images.repo_list,
             docker_config: suite.images.docker_config,
+            name_parts: suite.names.parts,
+            selected_names: suite.names.selected,
+            skipped_names: suite.names.skipped,
         }
     }
 }
 
 impl From<wire::SuiteSpec> for SuiteSpec {
     fn from(wire: wire::SuiteSpec) -> Self {
-        Self {
+        stored::decode(Self {
             binary: wire.binary,
             args: wire.args,
             env: wire.env,
@@ -157,7 +163,13 @@ impl From<wire::SuiteSpec> for SuiteSpec {
             timeout: Duration::from_nanos(wire.timeout_ns),
             flake_attempts: wire.flake_attempts,
             images: ImageSource { repo_list: wire.repo_list, docker_config: wire.docker_config },
-        }
+            names: SpecNames {
+                parts: wire.name_parts,
+                selected: wire.selected_names,
+                skipped: wire.skipped_names,
+            },
+            worker: WorkerOptions::default(),
+        })
     }
 }
 

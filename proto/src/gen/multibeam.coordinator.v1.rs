@@ -581,6 +581,15 @@ pub struct SuiteSpec {
     /// A path on the worker's host.
     #[prost(string, optional, tag = "11")]
     pub docker_config: ::core::option::Option<::prost::alloc::string::String>,
+    /// Names of specs to run, or parts of names.
+    #[prost(string, repeated, tag = "12")]
+    pub name_parts: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whole names of specs to run.
+    #[prost(string, repeated, tag = "13")]
+    pub selected_names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whole names of specs to leave out.
+    #[prost(string, repeated, tag = "14")]
+    pub skipped_names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Limits {

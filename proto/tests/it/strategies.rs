@@ -10,7 +10,7 @@ use multibeam_model::link::{
     ProcessEvent, ProcessOrder, SessionFact, StartProcess, StopMode, WorkerMessage,
 };
 use multibeam_model::outcome::ProcessEnd;
-use multibeam_model::run::{ImageSource, Limits, SpecTimeout, SuiteSpec};
+use multibeam_model::run::{ImageSource, Limits, SpecNames, SpecTimeout, SuiteSpec, WorkerOptions};
 use multibeam_model::{
     AttemptId, Epoch, GroupId, LossCause, Moment, ProcessId, ProcessNumber, RunId, SessionId,
     SpecIndex, SpecState, TargetId, WorkerId,
@@ -253,8 +253,23 @@ fn suite() -> impl Strategy<Value = SuiteSpec> {
                 timeout,
                 flake_attempts,
                 images: ImageSource { repo_list, docker_config },
+                ..SuiteSpec::default()
             },
         )
+        .prop_flat_map(|suite| {
+            let names = [vec(text(), 0..3), vec(text(), 0..3), vec(text(), 0..3)];
+            (names, any::<[bool; 2]>()).prop_map(
+                move |([parts, selected, skipped], [skips_idle_waits, runs_as_ginkgo])| SuiteSpec {
+                    names: SpecNames { parts, selected, skipped },
+                    worker: WorkerOptions {
+                        skips_idle_waits,
+                        runs_as_ginkgo,
+                        ..WorkerOptions::default()
+                    },
+                    ..suite.clone()
+                },
+            )
+        })
 }
 
 fn limits() -> impl Strategy<Value = Limits> {

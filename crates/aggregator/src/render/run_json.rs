@@ -16,7 +16,6 @@ use multibeam_model::secrets::redact_arguments;
 use multibeam_model::tested_clusters::SEVERAL_BUILDS_REASON;
 use multibeam_model::{
     ClusterId, LossCause, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp,
-    idle_waits,
 };
 use multibeam_run_format::Remark;
 use multibeam_run_format::run_json::{
@@ -66,7 +65,7 @@ pub(super) fn summarize_run(
         if catalog.as_ref().is_some_and(|catalog| catalog.programmatic_focus) {
             not_certifiable.push(named("its suite focuses specs itself".to_owned()));
         }
-        if idle_waits::are_skipped(&target.suite) {
+        if target.suite.worker.skips_idle_waits {
             not_certifiable.push(Remark::idle_waits().about(&target.name));
         }
         let shard = Shard::from_labels(&target.labels);

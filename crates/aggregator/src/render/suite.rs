@@ -28,7 +28,7 @@ pub(super) fn build_suite_header(
     if spec
         .targets
         .get(target.0 as usize)
-        .is_some_and(|target| idle_waits::are_skipped(&target.suite))
+        .is_some_and(|target| target.suite.worker.skips_idle_waits)
     {
         dry_run.suite_labels.push(idle_waits::LABEL.to_owned());
     }

@@ -14,7 +14,7 @@ use multibeam_ginkgo::dryrun::{PreRunStats, Selection};
 use multibeam_ginkgo::sample;
 use multibeam_ginkgo::spec::CodeLocation;
 use multibeam_model::command::{Change, Command, Decision, Reply, Report, SuiteNode};
-use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
+use multibeam_model::run::{ClusterSpec, Limits, RunSpec, SuiteSpec, TargetSpec};
 use multibeam_model::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, ProcessNumber, RunId, SessionId, SpecIndex,
     SpecState, TargetId, Timestamp, WorkerId,
@@ -86,8 +86,7 @@ pub(crate) fn run_spec() -> RunSpec {
         skip: Vec::new(),
         label_filter: None,
         timeout: Duration::from_secs(3600),
-        flake_attempts: 1,
-        images: ImageSource::default(),
+        ..SuiteSpec::default()
     };
     let cluster = ClusterSpec {
         name: "c1".to_owned(),
@@ -117,6 +116,7 @@ pub(crate) fn run_spec() -> RunSpec {
         matrix_junit: true,
         disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         known_failures: Vec::new(),
+        has_checked_filters: false,
         pods: None,
     }
 }

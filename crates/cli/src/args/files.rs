@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
+use super::selection::SelectionArgs;
+
 /// `multibeam init`
 #[derive(Args, Debug)]
 pub struct InitArgs {
@@ -40,8 +42,8 @@ pub struct InstallArgs {
 /// `multibeam check`
 #[derive(Args, Debug)]
 pub struct CheckArgs {
-    /// The run file, or the product file for `bundle`.
-    #[arg(short, long, value_name = "FILE", required_unless_present = "schema")]
+    /// The run file, or the product file for `bundle`. Other flags override the keys of a run file.
+    #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
     /// Check only the file itself, not the suites and kubeconfigs that it names. Use this for runs with
     /// --endpoint, where suites and kubeconfigs are on the workers' hosts.
@@ -60,6 +62,9 @@ pub struct CheckArgs {
         default_missing_value = "run"
     )]
     pub schema: Option<SchemaOf>,
+    /// The suite, specs, and clusters.
+    #[command(flatten)]
+    pub selection: SelectionArgs,
 }
 
 /// The kind of file that a schema describes.

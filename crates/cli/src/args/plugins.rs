@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use multibeam_runfile::HumanDuration;
+use multibeam_runfile::{DEFAULT_PLUGIN_TIMEOUT, HumanDuration};
 use multibeam_runner::plugins::{PluginOptions, PluginVariable};
 
 /// The plugins of a run.
@@ -19,8 +19,8 @@ pub struct PluginArgs {
     #[arg(long, value_name = "PLUGIN.NAME=VALUE", conflicts_with = "save")]
     pub plugin_env: Vec<PluginVariable>,
 
-    /// How long each plugin may take, such as 30m. Default: 6h.
-    #[arg(long, value_name = "DURATION")]
+    /// The time limit of each plugin.
+    #[arg(long, value_name = "DURATION", help = format!("How long each plugin may take, such as 30m. Default: {DEFAULT_PLUGIN_TIMEOUT}"))]
     pub plugin_timeout: Option<HumanDuration>,
 }
 

@@ -1,6 +1,7 @@
 //! Flags for running workers as pods in the clusters under test.
 
 use clap::Args;
+use multibeam_model::run::PodSpec;
 
 /// Flags that run the workers as pods.
 #[derive(Args, Clone, Debug, Default)]
@@ -15,8 +16,9 @@ pub struct PodArgs {
     #[arg(long, value_name = "NAME", requires = "in_cluster")]
     pub namespace: Option<String>,
 
-    /// With --in-cluster: the image with the suite. Without a tag, the cluster's release is the tag.
-    /// Default: registry.k8s.io/conformance.
-    #[arg(long, value_name = "IMAGE", requires = "in_cluster")]
+    /// The image of the pods.
+    #[arg(long, value_name = "IMAGE", requires = "in_cluster",
+          help = format!("With --in-cluster: the image with the suite. Without a tag, the cluster's release is the tag. \
+                          Default: {}", PodSpec::default().image))]
     pub pod_image: Option<String>,
 }

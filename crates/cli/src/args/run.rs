@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, value_parser};
+use multibeam_runfile::{DEFAULT_MAX_RETRIED_SPECS, DEFAULT_RETRY_TIME_LIMIT};
 use multibeam_runner::shards::MAX_SHARDS;
 
 use super::location::RunLocation;
 use super::merge::ShardArgs;
-use super::mode::ModeArg;
 use super::plugins::PluginArgs;
 use super::pods::PodArgs;
 use super::selection::{ReportDirArgs, SelectionArgs, parse_time_limit};
@@ -22,7 +22,7 @@ const FLAKES_HEADING: &str = "Flakes and known failures";
 #[derive(Args, Debug)]
 pub struct PlanArgs {
     /// The run file. Other flags override its keys.
-    #[arg(short, long, value_name = "FILE", conflicts_with_all = ["kubeconfig", "context", "save"])]
+    #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
     /// Print JSON.
     #[arg(long)]
@@ -30,9 +30,6 @@ pub struct PlanArgs {
     /// Also write the plan as a self-contained HTML report.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Use the specs that this mode selects. The run file must not select specs itself.
-    #[arg(long, value_enum, value_name = "NAME", conflicts_with_all = ["focus", "skip"])]
-    pub mode: Option<ModeArg>,
     /// Where the durations of earlier runs are stored.
     #[command(flatten)]
     pub location: RunLocation,
@@ -59,23 +56,14 @@ pub struct PlanArgs {
 #[derive(Args, Debug)]
 pub struct ListArgs {
     /// The run file. Other flags override its keys.
-    #[arg(short, long, value_name = "FILE", conflicts_with_all = ["kubeconfig", "context", "save"])]
+    #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
-    /// List only this target.
-    #[arg(long, value_name = "NAME")]
-    pub target: Option<String>,
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
     /// Print only the counts.
     #[arg(long)]
     pub counts: bool,
-    /// Use the specs that this mode selects. The run file must not select specs itself.
-    #[arg(long, value_enum, value_name = "NAME", conflicts_with_all = ["focus", "skip"])]
-    pub mode: Option<ModeArg>,
-    /// Ginkgo's random seed (0 to 2147483647).
-    #[arg(long, value_parser = value_parser!(i64).range(0..=2_147_483_647))]
-    pub seed: Option<i64>,
     /// The suite, specs, and clusters.
     #[command(flatten)]
     pub selection: SelectionArgs,
@@ -106,13 +94,8 @@ pub struct ListArgs {
 )]
 pub struct RunArgs {
     /// The run file. Other flags override its keys.
-    #[arg(short, long, value_name = "FILE", conflicts_with = "save")]
+    #[arg(short, long, value_name = "FILE")]
     pub file: Option<PathBuf>,
-
-    /// Run the specs that this mode selects. The run file must not select specs itself.
-    #[arg(long, value_enum, value_name = "NAME",
-          conflicts_with_all = ["rerun_failed", "focus", "skip"])]
-    pub mode: Option<ModeArg>,
 
     /// Start the run and exit. It continues in the background or, with --endpoint, on the coordinator.
     #[arg(long)]
@@ -141,17 +124,9 @@ pub struct RunArgs {
     pub force: bool,
 
     /// Start a new run with only the specs that failed in this run, or in the results at this path: an artifact, a
-    /// Sonobuoy archive, a JUnit file. It cannot be used for certification.
-    #[arg(long, value_name = "RUN", conflicts_with = "save")]
+    /// Sonobuoy archive, a JUnit file. --spec selects among them. It cannot be used for certification.
+    #[arg(long, value_name = "RUN", conflicts_with_all = ["save", "mode"])]
     pub rerun_failed: Option<String>,
-
-    /// With --rerun-failed: run only the spec with this name, or else those whose name contains this text.
-    #[arg(long, value_name = "TEXT", requires = "rerun_failed", allow_hyphen_values = true)]
-    pub spec: Option<String>,
-
-    /// Ginkgo's random seed (0 to 2147483647). Default: `seed` in the run file, or else a random one.
-    #[arg(long, value_parser = value_parser!(i64).range(0..=2_147_483_647))]
-    pub seed: Option<i64>,
 
     /// Stop the run if the probe finds that a cluster is broken.
     #[arg(long, conflicts_with = "no_probe")]
@@ -198,12 +173,14 @@ pub struct RunArgs {
     #[arg(long, help_heading = FLAKES_HEADING)]
     pub confirm_failures: bool,
 
-    /// With --confirm-failures: maximum number of specs to retry. Default: 10.
-    #[arg(long, value_name = "N", help_heading = FLAKES_HEADING)]
+    /// How many failed specs are retried.
+    #[arg(long, value_name = "N", help_heading = FLAKES_HEADING,
+          help = format!("With --confirm-failures: maximum number of specs to retry. Default: {DEFAULT_MAX_RETRIED_SPECS}"))]
     pub confirm_specs: Option<u32>,
 
-    /// With --confirm-failures: time limit for all retries. Default: 15m.
-    #[arg(long, value_name = "TIME", value_parser = parse_time_limit, help_heading = FLAKES_HEADING)]
+    /// The time limit of the retries.
+    #[arg(long, value_name = "TIME", value_parser = parse_time_limit, help_heading = FLAKES_HEADING,
+          help = format!("With --confirm-failures: time limit for all retries. Default: {DEFAULT_RETRY_TIME_LIMIT}"))]
     pub confirm_timeout: Option<Duration>,
 
     /// Run the specs N times, and show how often each fails. The run cannot be used for certification.
@@ -218,8 +195,4 @@ pub struct RunArgs {
     /// cannot be used for certification.
     #[arg(long, display_order = 100)]
     pub skip_idle_waits: bool,
-
-    /// Run only this target of the run file. --kubeconfig and --context then replace its clusters.
-    #[arg(long, value_name = "NAME")]
-    pub target: Option<String>,
 }

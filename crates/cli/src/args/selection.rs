@@ -4,12 +4,15 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, value_parser};
 use multibeam_ginkgo::argv::given::{last_flag_value, parse_go_duration};
-use multibeam_runner::{Run, Selection};
+use multibeam_model::run::{DEFAULT_SUITE_TIMEOUT, SuiteSpec};
+use multibeam_runfile::{DEFAULT_PROCESSES, HumanDuration, MAX_PROCESSES};
+use multibeam_runner::{ClusterSelection, Run, Selection};
 use multibeam_runs::report_dir::ReportDir;
 
 use super::clusters::ClusterArgs;
+use super::mode::ModeArg;
 
 /// Flags that select the suite, specs, and clusters.
 #[derive(Args, Clone, Debug, Default)]
@@ -42,6 +45,30 @@ pub struct SelectionArgs {
     #[arg(long, value_name = "FILTER")]
     pub label_filter: Option<String>,
 
+    /// Run the spec with this name, or else those whose name contains this text. Can be repeated.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    pub spec: Vec<String>,
+
+    /// Run the specs whose whole names are in this file, one in each line. Can be repeated.
+    #[arg(long, value_name = "FILE")]
+    pub spec_list: Vec<PathBuf>,
+
+    /// Skip the specs whose whole names are in this file. Can be repeated.
+    #[arg(long, value_name = "FILE")]
+    pub skip_list: Vec<PathBuf>,
+
+    /// Run the specs that this mode selects. The run file must not select specs itself.
+    #[arg(long, value_enum, value_name = "NAME", conflicts_with_all = ["focus", "skip", "spec", "spec_list", "skip_list"])]
+    pub mode: Option<ModeArg>,
+
+    /// Ginkgo's random seed (0 to 2147483647). Default: `seed` in the run file, or else a random one for a run.
+    #[arg(long, value_parser = value_parser!(i64).range(0..=2_147_483_647))]
+    pub seed: Option<i64>,
+
+    /// Use only this target of the run file. --kubeconfig and --context then replace its clusters.
+    #[arg(long, value_name = "NAME")]
+    pub target: Option<String>,
+
     /// A label for the results, such as cni=cilium. Can be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_key_value)]
     pub label: Vec<(String, String)>,
@@ -50,12 +77,13 @@ pub struct SelectionArgs {
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
 
-    /// Run a failing spec up to N times. Default: 1.
-    #[arg(long, value_name = "N")]
+    /// How often a failing spec is run.
+    #[arg(long, value_name = "N", help = format!("Run a failing spec up to N times. Default: {}", SuiteSpec::default().flake_attempts))]
     pub flake_attempts: Option<u32>,
 
-    /// Time limit for the suite, such as 90m. Default: 24h.
-    #[arg(long, value_name = "TIME", value_parser = parse_time_limit)]
+    /// The time limit of the suite.
+    #[arg(long, value_name = "TIME", value_parser = parse_time_limit,
+          help = format!("Time limit for the suite, such as 90m. Default: {}", HumanDuration(DEFAULT_SUITE_TIMEOUT)))]
     pub timeout: Option<Duration>,
 
     /// Stop a target at its first failed spec.
@@ -70,13 +98,14 @@ pub struct SelectionArgs {
     #[arg(last = true, value_name = "ARGS")]
     pub args: Vec<String>,
 
-    /// Suite processes per cluster, or auto for as many as the cluster and this host can handle.
-    /// Default: auto for Kubernetes' suite, and 4 for others.
-    #[arg(long, value_name = "N", value_parser = parse_processes::<256>)]
+    /// The number of suite processes.
+    #[arg(long, value_name = "N", value_parser = parse_processes::<MAX_PROCESSES>,
+          help = format!("Suite processes per cluster, or auto for as many as the cluster and this host can handle. \
+                          Default: auto for Kubernetes' suite, and {DEFAULT_PROCESSES} for others"))]
     pub processes: Option<u32>,
 
     /// Save these settings as a run file.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "file")]
     pub save: Option<PathBuf>,
 }
 
@@ -118,11 +147,10 @@ pub(super) struct BadProcessCount(u32);
 
 /// Parses a number of processes up to `MAX`, or `auto`.
 pub(super) fn parse_processes<const MAX: u32>(text: &str) -> Result<u32, BadProcessCount> {
-    match text.parse() {
-        Ok(number) if (1..=MAX).contains(&number) => Ok(number),
-        _ if text == "auto" => Ok(multibeam_model::load::AUTO),
-        _ => Err(BadProcessCount(MAX)),
+    if text == "auto" {
+        return Ok(multibeam_model::load::AUTO);
     }
+    text.parse().ok().filter(|number| (1..=MAX).contains(number)).ok_or(BadProcessCount(MAX))
 }
 
 impl From<&SelectionArgs> for Selection {
@@ -135,6 +163,9 @@ impl From<&SelectionArgs> for Selection {
             focus: args.focus,
             skip: args.skip,
             label_filter: args.label_filter,
+            specs: args.spec,
+            spec_lists: args.spec_list,
+            skip_lists: args.skip_list,
             labels: args.label,
             name: args.name,
             flake_attempts: args.flake_attempts,
@@ -152,10 +183,20 @@ impl From<&SelectionArgs> for Selection {
 impl SelectionArgs {
     /// Builds the run from these flags, on top of `file` if there is one.
     pub(crate) fn build_run(&self, file: Option<&PathBuf>) -> Run {
-        match file {
+        let run = match file {
             Some(file) => Run::from_file_with(file, self.into()),
             None => Run::from_selection(self.into()),
-        }
+        };
+        self.configure(run, file.is_some())
+    }
+
+    /// Adds the flags that are not part of a [`Selection`].
+    pub(crate) fn configure(&self, run: Run, has_file: bool) -> Run {
+        // Without a run file, the selection has the clusters.
+        let clusters = if has_file { (&self.clusters).into() } else { ClusterSelection::default() };
+        run.only_target(self.target.clone(), clusters)
+            .mode(self.mode.map(Into::into))
+            .seed(self.seed)
     }
 
     /// Whether no flag says what to run or where.
@@ -166,6 +207,10 @@ impl SelectionArgs {
             && self.focus.is_empty()
             && self.skip.is_empty()
             && self.label_filter.is_none()
+            && self.spec.is_empty()
+            && self.spec_list.is_empty()
+            && self.skip_list.is_empty()
+            && self.mode.is_none()
             && last_flag_value(&self.args, "kubeconfig").is_none_or(|path| path.is_empty())
             && self.processes.is_none()
     }
@@ -189,7 +234,9 @@ pub(crate) fn without_empty_filters(args: Vec<OsString>) -> Vec<OsString> {
             }
             _ => false,
         };
-        kept.extend((!is_empty_filter).then_some(arg));
+        if !is_empty_filter {
+            kept.push(arg);
+        }
     }
     kept
 }

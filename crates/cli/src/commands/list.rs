@@ -4,7 +4,9 @@ use multibeam_model::run::RunSpec;
 use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::origin::RunOrigin;
 use multibeam_runner::run_file::single_target::no_such_target_error;
-use multibeam_runner::suites::discovery::{FIXED_SEED, discover_all, group_targets_by_suite};
+use multibeam_runner::suites::discovery::{
+    FIXED_SEED, discover_all, group_targets_by_suite, warn_of_filters,
+};
 use multibeam_runner::suites::releases::fetch_release_suites;
 use multibeam_support::blocking::block_on;
 
@@ -17,21 +19,14 @@ use crate::view::catalog::{ListedSuite, json, text};
 
 /// Lists the specs that a run file selects.
 pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    // With `--target`, skip the check that all suites exist, because this host may lack the suites of the other
-    // targets.
-    let paths_to_check =
-        if args.target.is_some() { PathChecks::NOTHING } else { PathChecks::SUITES };
-    let mode = args.mode.map(Into::into);
-    let builder = args
-        .selection
-        .build_run(args.file.as_ref())
-        .mode(mode)
-        .seed(args.seed)
-        .shard((&args.shards).into());
+    // Without a run file, `--target` picks one of the targets that the flags give.
+    let mut selection = args.selection.clone();
+    let requested_target = if args.file.is_none() { selection.target.take() } else { None };
+    let builder = selection.build_run(args.file.as_ref()).shard((&args.shards).into());
     let loading = async {
         let (mut run_file, shards) =
-            builder.notices(stderr_notices()).preview_specs(paths_to_check).await?;
-        let targets = select_targets(&run_file.run, args.target.as_deref())?;
+            builder.notices(stderr_notices()).preview_specs(PathChecks::SUITES).await?;
+        let targets = select_targets(&run_file.run, requested_target.as_deref())?;
         run_file.releases.retain(|release| targets.contains(&release.target));
         fetch_release_suites(&mut run_file, &stderr_notices()).await?;
         Ok::<_, CliError>((run_file, shards, targets))
@@ -41,16 +36,19 @@ pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError>
             with_run_file_hint(error, "list", args.file.is_none() && args.selection.is_empty())
         })?;
     let run = &run_file.run;
-    let seed = args.seed.or(run.seed).unwrap_or(FIXED_SEED);
+    let seed = run.seed.unwrap_or(FIXED_SEED);
     let suites = group_targets_by_suite(run, &targets);
     let notices = stderr_notices();
     let discovered = discover_all(run, &suites, seed, RunOrigin::RunFile(&run_file), &notices);
     let discovered = block_on(discovered).or_exit_status(Exit::ENVIRONMENT)??;
-    let suites = suites.into_iter().zip(discovered);
-    let suites = suites.map(|((suite, targets), discovered)| ListedSuite {
-        suite,
+    let catalogs = suites.into_iter().zip(discovered);
+    let catalogs: Vec<_> =
+        catalogs.map(|((_, targets), discovery)| (targets, discovery.catalog)).collect();
+    warn_of_filters(run, &catalogs, RunOrigin::RunFile(&run_file), &notices);
+    let suites = catalogs.into_iter().map(|(targets, catalog)| ListedSuite {
+        suite: &run.targets[targets[0]].suite,
         targets: targets.into_iter().map(|index| &run.targets[index]).collect(),
-        catalog: shards.restrict_to_shard(discovered.catalog),
+        catalog: shards.restrict_to_shard(catalog),
     });
     let suites: Vec<ListedSuite<'_>> = suites.collect();
     print(|out| {
@@ -65,7 +63,7 @@ pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError>
 
 /// Prints the targets of a run file for the matrix of a CI system.
 pub(super) fn print_matrix(args: &ListArgs) -> Result<Exit, CliError> {
-    let builder = args.selection.build_run(args.file.as_ref()).mode(args.mode.map(Into::into));
+    let builder = args.selection.build_run(args.file.as_ref());
     let (run_file, _) = block_on(builder.notices(stderr_notices()).preview(PathChecks::NOTHING))
         .or_exit_status(Exit::ENVIRONMENT)??;
     print(|out| json::write_matrix(out, &run_file))?;

@@ -12,13 +12,13 @@ use multibeam_coordinator::plan::{
 use multibeam_durations::DurationEstimator;
 use multibeam_forecast::{Environment, Forecast, Scenario, SimulatedRun};
 use multibeam_ginkgo::catalog::Catalog;
+use multibeam_model::TargetId;
 use multibeam_model::load::Load;
-use multibeam_model::{TargetId, idle_waits};
 use multibeam_runner::estimate_auto_concurrency;
 use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::origin::RunOrigin;
 use multibeam_runner::shards::{Shard, ShardSettings, Sharding};
-use multibeam_runner::suites::discovery::{FIXED_SEED, discover_catalogs};
+use multibeam_runner::suites::discovery::{FIXED_SEED, discover_catalogs, warn_of_filters};
 use multibeam_runner::suites::releases::fetch_release_suites;
 use multibeam_runs::history::load_history_blocking;
 use multibeam_support::blocking::block_on;
@@ -35,12 +35,10 @@ use crate::view::plan::{PlanView, count_duration_sources, html, json, text};
 /// Shows how long a run should take, without starting it. Discovers each target's specs, estimates their durations from
 /// earlier runs, and simulates the run. For `--processes auto`, it also estimates how many processes can run at once.
 pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let mode = args.mode.map(Into::into);
     let sharding = Sharding { shard: None, durations: args.durations.clone() };
     let builder = args
         .selection
         .build_run(args.file.as_ref())
-        .mode(mode)
         .shard(sharding)
         .skip_idle_waits(args.skip_idle_waits);
     let loading = async {
@@ -68,18 +66,19 @@ pub(super) fn run(args: &PlanArgs, color: ColorChoice) -> Result<Exit, CliError>
         &notices,
     );
     let suites = block_on(suites).or_exit_status(Exit::ENVIRONMENT)??;
+    warn_of_filters(run, &suites, RunOrigin::RunFile(&run_file), &notices);
     let mut catalogs: BTreeMap<usize, &Catalog> = BTreeMap::new();
     for (targets, catalog) in &suites {
         catalogs.extend(targets.iter().map(|target| (*target, catalog)));
     }
     let build_estimators = |skip_waits_everywhere: bool| -> BTreeMap<usize, DurationEstimator> {
         let per_target = run.targets.iter().map(|target| {
-            let skips_waits = skip_waits_everywhere || idle_waits::are_skipped(&target.suite);
+            let skips_waits = skip_waits_everywhere || target.suite.worker.skips_idle_waits;
             DurationEstimator::of(&history, &target.labels).skipping_idle_waits(skips_waits)
         });
         per_target.enumerate().collect()
     };
-    let durations = build_estimators(args.skip_idle_waits);
+    let durations = build_estimators(false);
     let build_scenario = |catalogs: &BTreeMap<usize, &Catalog>,
                           durations: &BTreeMap<usize, DurationEstimator>| {
         forecast_scenario(run, |target| {
@@ -167,7 +166,7 @@ fn plan_shards(
             .values()
             .zip(&divisions)
             .map(|(catalog, division)| division.catalog_for_shard(catalog, shard));
-        let shard_catalogs = Vec::from_iter(shard_catalogs);
+        let shard_catalogs: Vec<Catalog> = shard_catalogs.collect();
         let scenario =
             scenario_for_catalogs(&catalogs.keys().copied().zip(&shard_catalogs).collect());
         let expected_end = environment.expected_run(&scenario).or_exit_status(Exit::INPUT)?.end();

@@ -20,7 +20,6 @@ use crate::view::DisplayOptions;
 
 /// Starts a new run from a run file or from the failures of an earlier run, or resumes one.
 pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    reject_spec_without_rerun(&args)?;
     if args.detach && args.web.is_some() {
         return Err(CliError::input("--detach exits immediately, so it cannot serve the web UI")
             .hint("leave out --web, and show the run with `multibeam web`"));
@@ -31,12 +30,19 @@ pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliEr
             "to resume a run, put it before `--`",
         ));
     }
-    args.web.map(WebServer::require_loopback).transpose()?;
+    if let Some(address) = args.web {
+        WebServer::require_loopback(address)?;
+    }
     let display = DisplayOptions { json: args.json, plain: args.plain, color };
     // With signal handlers installed, Ctrl-C would not interrupt a blocking read from a terminal or a pipe. If an input
     // is such a stream, install the handlers only after reading that input.
     let inputs = [&args.file, &args.notes, &args.shards.durations];
-    let can_handle_signals = inputs.into_iter().flatten().all(|path| can_be_read_twice(path));
+    let can_handle_signals = inputs
+        .into_iter()
+        .flatten()
+        .chain(&args.selection.spec_list)
+        .chain(&args.selection.skip_list)
+        .all(|path| can_be_read_twice(path));
     let run = build_run(&args)?;
     let control = Control::default();
     let mut signals = can_handle_signals.then(Signals::new).transpose()?;
@@ -65,15 +71,13 @@ pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliEr
 /// Translates the flags into the runner's `Run` builder. `at` sets the run's location: its results directory and
 /// coordinator.
 fn build_run(args: &RunArgs) -> Result<Run, CliError> {
-    let selects_nothing =
-        args.selection.is_empty() && args.mode.is_none() && args.plugins.plugin.is_empty();
+    let selects_nothing = args.selection.is_empty() && args.plugins.plugin.is_empty();
     let run = match (&args.rerun_failed, &args.file) {
-        (Some(run), file) => Run::from_failures(
-            run.clone(),
-            args.spec.clone(),
-            file.clone(),
-            (&args.selection).into(),
-        ),
+        (Some(run), file) => {
+            let rerun =
+                Run::from_failures(run.clone(), None, file.clone(), (&args.selection).into());
+            args.selection.configure(rerun, file.is_some())
+        }
         (None, None) if selects_nothing && args.resume.is_none() => {
             return Err(with_run_file_hint(nothing_to_run_error().into(), "run", true));
         }
@@ -81,11 +85,7 @@ fn build_run(args: &RunArgs) -> Result<Run, CliError> {
     };
     let pods = &args.pods;
     let in_cluster = InCluster { namespace: pods.namespace.clone(), image: pods.pod_image.clone() };
-    // Without a run file, `run` already has the clusters from `args.selection`.
-    let clusters =
-        args.file.as_ref().map(|_| (&args.selection.clusters).into()).unwrap_or_default();
     let run = run
-        .only_target(args.target.clone(), clusters)
         .confirm_failures(args.confirm_failures)
         .confirm_specs(args.confirm_specs)
         .confirm_timeout(args.confirm_timeout)
@@ -93,8 +93,6 @@ fn build_run(args: &RunArgs) -> Result<Run, CliError> {
         .notes(args.notes.clone())
         .skip_idle_waits(args.skip_idle_waits)
         .at((&args.location).into())
-        .mode(args.mode.map(Into::into))
-        .seed(args.seed)
         .probe(
             args.no_probe
                 .then_some(ProbeMode::Off)
@@ -137,17 +135,6 @@ async fn hand_over_detached_run(
     }
 }
 
-/// Rejects `--spec` without `--rerun-failed`, which would run all specs. Clap does not enforce `requires` if the
-/// required flag conflicts with another given flag.
-fn reject_spec_without_rerun(args: &RunArgs) -> Result<(), CliError> {
-    if args.spec.is_some() && args.rerun_failed.is_none() {
-        Err(CliError::input("--spec needs --rerun-failed, whose specs it selects")
-            .hint("`suite.focus` in the run file selects the specs of a new run"))
-    } else {
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use clap::{CommandFactory as _, Parser as _};
@@ -160,8 +147,7 @@ mod tests {
         "json plain web help detach save resume force results endpoint ca cert key plaintext";
 
     /// Flags that select specs, clusters, and plugins. These are stored as the run itself.
-    const SELECTION_FLAG_NAMES: &str =
-        "file target rerun-failed spec plugin plugin-env plugin-timeout";
+    const SELECTION_FLAG_NAMES: &str = "file target rerun-failed plugin plugin-env plugin-timeout";
 
     #[test]
     fn each_flag_is_stored_or_concerns_only_the_terminal() {
@@ -195,20 +181,5 @@ mod tests {
                 });
             assert!(is_stored, "--{flag} is dropped");
         }
-    }
-
-    #[test]
-    fn spec_flag_requires_rerun_failed() {
-        let refused = |line: &[&str]| {
-            let Ok(cli) = Cli::try_parse_from([&["multibeam", "run"], line].concat()) else {
-                return true;
-            };
-            let Command::Run(args) = cli.command else { panic!("{line:?}") };
-            reject_spec_without_rerun(&args).is_err()
-        };
-        assert!(refused(&["-f", "run.yaml", "--spec", "x"]));
-        assert!(refused(&["--resume", "--spec", "x"]));
-        assert!(!refused(&["--rerun-failed", "r", "--spec", "x"]));
-        assert!(!refused(&["-f", "run.yaml"]));
     }
 }

@@ -13,7 +13,7 @@ use multibeam_model::inventory::ListedProcess;
 use multibeam_model::link::{Hello, ORDER_FORMAT, ProcessOrder, WorkerMessage};
 use multibeam_model::record::{CatalogRecord, PayloadRef, RunRecord, TargetRecord};
 use multibeam_model::remark::{Remark, SpecWait};
-use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
+use multibeam_model::run::{ClusterSpec, Limits, RunSpec, SuiteSpec, TargetSpec};
 use multibeam_model::status::RunStatus;
 use multibeam_model::{
     AttemptId, GroupId, ProcessId, ProcessNumber, SessionId, TargetId, Timestamp, WorkerId,
@@ -191,8 +191,7 @@ fn run_setup(run: &str, clusters: &[&str]) -> RunSetup {
         skip: Vec::new(),
         label_filter: None,
         timeout: Duration::from_secs(60),
-        flake_attempts: 1,
-        images: ImageSource::default(),
+        ..SuiteSpec::default()
     };
     let cluster = |name: &&str| ClusterSpec {
         name: (*name).to_owned(),
@@ -204,6 +203,7 @@ fn run_setup(run: &str, clusters: &[&str]) -> RunSetup {
     let spec = RunSpec {
         name: run.into(),
         known_failures: Vec::new(),
+        has_checked_filters: false,
         certified: false,
         mode: None,
         rerun_of: None,

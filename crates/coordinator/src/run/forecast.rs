@@ -13,12 +13,10 @@ use multibeam_forecast::{
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
 use multibeam_model::event::EventKind;
-use multibeam_model::idle_waits::are_skipped;
 use multibeam_model::load::{HostId, Load};
 use multibeam_model::plan::{InitialForecast, TargetPlan};
 use multibeam_model::run::TargetSpec;
 use multibeam_model::timeline::{PlannedSpan, Timeline};
-use multibeam_model::worker_options::runs_as_ginkgo;
 use multibeam_model::{ClusterId, GroupId, Moment, TargetId};
 use multibeam_rt::background::Priority;
 use multibeam_sched::Scheduler;
@@ -264,8 +262,9 @@ impl ActiveRun {
         if has_mostly_guessed_durations(catalog, durations) {
             self.forecasts.guessed_targets.insert(plan.target);
         }
-        let could_skip_waits =
-            |target: &TargetSpec| !are_skipped(&target.suite) && !runs_as_ginkgo(&target.suite);
+        let could_skip_waits = |target: &TargetSpec| {
+            !target.suite.worker.skips_idle_waits && !target.suite.worker.runs_as_ginkgo
+        };
         if !self.spec.certified
             && catalog.is_kubernetes()
             && self.spec.targets.get(plan.target.0 as usize).is_some_and(could_skip_waits)

@@ -53,7 +53,7 @@ impl SpecDurationCollector {
             *sum += duration;
             *count += 1;
         }
-        if idle_waits::are_skipped(&target.suite) {
+        if target.suite.worker.skips_idle_waits {
             by_text.retain(|spec, _| !idle_waits::has_idle_wait(spec));
         }
         let duration = |(spec, (sum, count)): (String, (Duration, u32))| {

@@ -1,5 +1,5 @@
-//! Prepares a run's targets (the configurations under test). Each worker independently builds a catalog, the list of
-//! its suite's specs, and may serve a target only if its suite matches the one chosen for that target.
+//! Prepares a run's targets. Each worker independently builds a catalog, the list of its suite's specs, and may serve a
+//! target only if its suite matches the one chosen for that target.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -187,6 +187,9 @@ impl ActiveRun {
         if self.spec.certified {
             self.warn_of_hardcoded_settings(target, &catalog);
         }
+        if self.spec.has_user_filters() && !self.spec.has_checked_filters {
+            self.warn_of_filters(target, &catalog);
+        }
         let decision = Decision::AdmitCatalog { target, digest, catalog: bytes, at: wall_time() };
         self.queue_effect(Effect { decisions: vec![decision], ..Effect::default() });
         self.set_priority_order(target, &catalog, priority_order);
@@ -237,6 +240,14 @@ impl ActiveRun {
         let cluster = &self.spec.clusters[index as usize];
         (cluster.workers, cluster.processes) == (1, 1)
             || self.spec.limits.concurrency.per_cluster == Some(1)
+    }
+
+    fn warn_of_filters(&mut self, target: TargetId, catalog: &Catalog) {
+        let target = &self.spec.targets[target.0 as usize];
+        let start = format!("target {}: ", target.name);
+        for warning in catalog.filter_warnings(&target.suite) {
+            self.publish(EventKind::warning(warning.after(&start).to_string()));
+        }
     }
 
     /// Warns of settings that are hard-coded in the suite. In a certified run, only arguments should change its

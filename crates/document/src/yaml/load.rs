@@ -10,7 +10,7 @@ use super::node::{Entry, Kind, Node, Spanned};
 use crate::bounds::{MAX_DEPTH, MAX_ENTRIES, MAX_NODES, MAX_STRING_BYTES, STRING_BYTES_PER_NODE};
 use crate::diagnostic::{Code, DiagnosticSink};
 use crate::format::Format;
-use crate::position::{Pos, Span};
+use crate::position::{Origin, Pos, Span};
 use crate::render::quote;
 
 /// Reads one YAML document. Returns `None` if the text is not YAML, has no content, or exceeds a
@@ -104,7 +104,11 @@ impl Loader<'_, '_, '_> {
     }
 
     fn span(&self, raw: RawSpan) -> Span {
-        let pos = |m: saphyr_parser::Marker| Pos { line: m.line().max(1), column: m.col() + 1 };
+        let pos = |m: saphyr_parser::Marker| Pos {
+            origin: Origin::File,
+            line: m.line().max(1),
+            column: m.col() + 1,
+        };
         Span { start: pos(raw.start), end: pos(raw.end) }
     }
 

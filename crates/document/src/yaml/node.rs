@@ -151,12 +151,8 @@ impl Node {
     pub fn substring_span(&self, from: usize, length: usize) -> Span {
         match &self.kind {
             Kind::Scalar { verbatim: Some(offset), .. } => {
-                let Pos { line, column } = self.span.start;
-                let column = column + offset + from;
-                Span {
-                    start: Pos { line, column },
-                    end: Pos { line, column: column + length.max(1) },
-                }
+                let start = self.span.start;
+                Pos { column: start.column + offset + from, ..start }.span(length)
             }
             _ => self.span,
         }
@@ -215,24 +211,19 @@ fn is_float(text: &str) -> bool {
 }
 
 /// The type of an unquoted scalar by YAML 1.2's core schema.
-fn plain_type(text: &str) -> NodeType {
-    match text {
-        _ if is_null(text) => NodeType::Null,
-        "true" | "True" | "TRUE" | "false" | "False" | "FALSE" => NodeType::Boolean,
-        _ if is_integer(text) || is_float(text) => NodeType::Number,
-        _ if text
-            .strip_prefix("0x")
-            .is_some_and(|h| !h.is_empty() && h.bytes().all(|b| b.is_ascii_hexdigit())) =>
-        {
-            NodeType::Number
-        }
-        _ if text
-            .strip_prefix("0o")
-            .is_some_and(|o| !o.is_empty() && o.bytes().all(|b| (b'0'..=b'7').contains(&b))) =>
-        {
-            NodeType::Number
-        }
-        _ => NodeType::String,
+pub(super) fn plain_type(text: &str) -> NodeType {
+    let has_digits = |prefix: &str, radix: u32| {
+        let digits = text.strip_prefix(prefix).unwrap_or_default();
+        !digits.is_empty() && digits.chars().all(|digit| digit.is_digit(radix))
+    };
+    if is_null(text) {
+        NodeType::Null
+    } else if matches!(text, "true" | "True" | "TRUE" | "false" | "False" | "FALSE") {
+        NodeType::Boolean
+    } else if is_integer(text) || is_float(text) || has_digits("0x", 16) || has_digits("0o", 8) {
+        NodeType::Number
+    } else {
+        NodeType::String
     }
 }
 

@@ -22,7 +22,8 @@ impl Catalog {
         !self.required_tests.is_empty() || self.suite_description == KUBERNETES_SUITE
     }
 
-    /// Checks that no disruptive spec outside of conformance is selected, unless the user has asked for it.
+    /// Checks that no disruptive spec outside of conformance is selected, unless the user has asked for it, and none
+    /// that the user has tried to skip.
     ///
     /// # Errors
     /// The message for the user.
@@ -31,9 +32,14 @@ impl Catalog {
         rule: DisruptiveSpecs,
         suite: &SuiteSpec,
     ) -> Result<(), HintedText> {
-        let Some(objection) = rule.objection(suite).filter(|_| self.is_kubernetes()) else {
+        if !self.is_kubernetes() || rule == DisruptiveSpecs::Allowed {
             return Ok(());
-        };
+        }
+        if let Some(problem) = suite.skip.iter().find_map(|skip| self.missed_disruptive_specs(skip))
+        {
+            return Err(problem);
+        }
+        let Some(objection) = rule.objection(suite) else { return Ok(()) };
         let disruptive = self.specs.iter().filter(|spec| {
             let has_label = |label: &str| spec.labels.iter().any(|own| own == label);
             let text = spec.match_text();

@@ -143,8 +143,12 @@ pub(super) fn check_axis_references(
         );
     }
     // Report unused axes only if all references are valid and the target has a name. Otherwise the axis may be meant
-    // for the misspelled reference or the missing name.
-    if is_valid && target.name.is_some() && !expander.sink.has_error(Code::BadReference) {
+    // for the misspelled reference or the missing name. A flag may have replaced the value that used it.
+    if is_valid
+        && target.name.is_some()
+        && !raw.is_patched
+        && !expander.sink.has_error(Code::BadReference)
+    {
         for axis in target.matrix.iter().flat_map(|matrix| &matrix.axes) {
             let name = axis.name.value.as_str();
             // Also search the target's raw text, because a reference under a misspelled key is not in `templates`.

@@ -30,15 +30,22 @@ impl Mode {
         if let Some(from_file) = &raw.focus {
             check_patterns("suite.focus", &suite.focus, from_file.span, &focus, expander);
         }
-        // For a certifying mode, the checks for certified runs already reject any skip, so do not report it twice.
-        if let Some(from_file) = raw.skip.as_ref().filter(|_| !self.certifies()) {
-            check_patterns("suite.skip", &suite.skip, from_file.span, &skip, expander);
+        // For a certifying mode, the checks for certified runs already reject skips and names.
+        if !self.certifies() {
+            if let Some(from_file) = &raw.skip {
+                check_patterns("suite.skip", &suite.skip, from_file.span, &skip, expander);
+            }
+            for (key, value) in raw.name_filters() {
+                self.report_conflict(key, value.span, expander);
+            }
         }
-        if let Some(from_file) = raw.label_filter.as_ref().filter(|_| suite.label_filter.is_some())
+        if suite.label_filter.is_some()
+            && let Some(from_file) = &raw.label_filter
         {
             self.report_conflict("suite.labelFilter", from_file.span, expander);
         }
-        (suite.focus, suite.skip) = (focus, skip);
+        suite.focus = focus;
+        suite.skip = skip;
     }
 
     fn report_conflict(self, key: &str, span: Span, expander: &mut TemplateExpander<'_, '_>) {

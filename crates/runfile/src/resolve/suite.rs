@@ -2,37 +2,30 @@
 //! CNCF certification, and must not skip specs.
 
 use multibeam_document::diagnostic::Code;
+use multibeam_document::human::HumanDuration;
 use multibeam_document::render::quote;
 use multibeam_document::yaml::{Span, Spanned};
+use multibeam_ginkgo::argv::FLAKE_ATTEMPTS_FLAGS;
+use multibeam_ginkgo::argv::given::take_flag_values;
+use multibeam_ginkgo::terms::is_pasted_name;
+use multibeam_model::run::DEFAULT_SUITE_TIMEOUT;
 
 use super::expand::TemplateExpander;
 use crate::mode::Mode;
 use crate::settings::args::{self, ForbiddenSetting};
 use crate::settings::run::RawRun;
-use crate::settings::suite::{DEFAULT_SUITE_TIMEOUT, RawSuite, Suite};
-use crate::settings::target::RawTarget;
+use crate::settings::suite::{RawSuite, Suite};
+
 use crate::template::{MatrixRow, Template};
 use crate::{label_filter, pattern};
-
-/// Whether the run file must name a suite. It need not if the workers run in pods, whose image has the suite, if only
-/// plugins run, or if the run is for permanently deployed workers (services), which fetch the suite themselves.
-fn needs_binary(raw: &RawRun) -> bool {
-    raw.run.pods.is_none() && !raw.plugins.is_alone && !raw.is_for_services
-}
 
 /// Runs the checks that do not depend on the matrix row.
 pub(super) fn check_row_independent(
     suite: &RawSuite,
-    target: &RawTarget,
     raw: &RawRun,
     expander: &mut TemplateExpander<'_, '_>,
 ) {
     let certified = raw.run.certified;
-    if !suite.has_binary_or_release && needs_binary(raw) {
-        let message = "the target has no suite.binary".to_owned();
-        let hint = "write the path of the test binary in the suite of the run or of the target, or a release such as v1.36.2";
-        expander.error_once(Code::MissingKey, target.span, message, Some(hint.to_owned()));
-    }
     if let Some(release) = &suite.release {
         let others = [(&suite.binary, "binary"), (&suite.sha256, "sha256")];
         for (_, key) in others.iter().filter(|(value, _)| value.is_some()) {
@@ -46,21 +39,49 @@ pub(super) fn check_row_independent(
             report_forbidden_setting(forbidden, name.span, certified, expander);
         }
     }
-    let mut skips = suite.skip.iter().flat_map(|skip| &skip.value);
-    if certified && let Some(skip) = skips.find(|skip| !skip.is_empty()) {
-        let message = "suite.skip is not allowed: a certified run must run every selected spec";
-        let hint = "remove it, or set certified: false".to_owned();
-        expander.error_once(Code::NotCertifiable, skip.span, message.to_owned(), Some(hint));
+    if certified {
+        check_certified(suite, raw, expander);
     }
 }
 
-/// The suite for one row of the matrix; `None` if it lacks its binary.
+fn check_certified(suite: &RawSuite, raw: &RawRun, expander: &mut TemplateExpander<'_, '_>) {
+    if raw.certified_span.is_some_and(Span::is_in_file) {
+        let lists = [&suite.focus, &suite.skip, &suite.spec, &suite.spec_list, &suite.skip_list];
+        let values = lists.into_iter().flatten().flat_map(|list| &list.value);
+        for value in values.chain(&suite.label_filter).filter(|value| !value.span.is_in_file()) {
+            let message = "the run file is certified, so it takes no filter".to_owned();
+            let hint = "use a copy of the file without `certified`".to_owned();
+            expander.error_once(Code::NotCertifiable, value.span, message, Some(hint));
+        }
+    }
+    let skip = suite.skip.iter().flat_map(|skip| &skip.value).find(|skip| !skip.is_empty());
+    for (key, value) in
+        skip.map(|skip| ("suite.skip", skip)).into_iter().chain(suite.name_filters())
+    {
+        let message = format!("{key} is not allowed: a certified run must run every selected spec");
+        let hint = "remove it, or set certified: false".to_owned();
+        expander.error_once(Code::NotCertifiable, value.span, message, Some(hint));
+    }
+    if let Some(attempts) = &suite.flake_attempts
+        && attempts.value > 1
+    {
+        warn_of_flake_attempts(attempts.span, expander);
+    }
+}
+
+fn warn_of_flake_attempts(span: Span, expander: &mut TemplateExpander<'_, '_>) {
+    let message = "failed specs are retried (flake attempts): such results have been accepted, but the submission shows it";
+    let hint = "remove it if the product passes without it".to_owned();
+    expander.warn_once(Code::FlakeAttempts, span, message.to_owned(), Some(hint));
+}
+
+/// The suite for one row of the matrix.
 pub(super) fn resolve(
     suite: &RawSuite,
     row: &MatrixRow,
     raw: &RawRun,
     expander: &mut TemplateExpander<'_, '_>,
-) -> Option<Suite> {
+) -> Suite {
     let certified = raw.run.certified;
     let mut expanded_args = Vec::new();
     for template in suite.args.iter().flat_map(|list| &list.value) {
@@ -68,13 +89,8 @@ pub(super) fn resolve(
         if let Some(forbidden) = args::forbidden_argument(&arg) {
             report_forbidden_setting(forbidden, template.span, certified, expander);
         }
-        if certified && args::is_flake_attempts_flag(&arg) {
-            let message =
-                "failed specs are retried (flake attempts): such results have been accepted, \
-                 but the submission shows it"
-                    .to_owned();
-            let hint = "remove it if the product passes without it".to_owned();
-            expander.warn_once(Code::FlakeAttempts, template.span, message, Some(hint));
+        if certified && suite.flake_attempts.is_none() && args::is_flake_attempts_flag(&arg) {
+            warn_of_flake_attempts(template.span, expander);
         }
         if arg.is_empty() {
             let hint = "Go's flag parser stops at it; remove it".to_owned();
@@ -86,6 +102,9 @@ pub(super) fn resolve(
             );
         }
         expanded_args.push(arg);
+    }
+    if suite.flake_attempts.is_some() {
+        take_flag_values(&mut expanded_args, &FLAKE_ATTEMPTS_FLAGS);
     }
     let mut env = std::collections::BTreeMap::new();
     for (name, value) in &suite.env {
@@ -106,12 +125,9 @@ pub(super) fn resolve(
     if let (Some(filter), Some(source)) = (&label_filter, &suite.label_filter)
         && let Err(error) = label_filter::check(filter)
     {
-        let message = format!("suite.labelFilter: {}", error.message);
+        let message = source.span.prefix("suite.labelFilter") + &error.message;
         let source = source.subspan(error.start, error.length);
         expander.error_once(Code::BadLabelFilter, source, message, Some(error.hint));
-    }
-    if raw.skips_idle_waits {
-        env.insert(multibeam_model::idle_waits::VARIABLE.to_owned(), "1".to_owned());
     }
     let focus = expand_patterns("focus", suite.focus.as_ref(), row, expander);
     let skip = expand_patterns("skip", suite.skip.as_ref(), row, expander);
@@ -120,14 +136,10 @@ pub(super) fn resolve(
     let release = suite.release.as_ref().map(|template| expand_release(template, row, expander));
     let registry =
         suite.registry.as_ref().map(|t| expand_non_empty("suite.registry", t, row, expander));
-    let binary = match (&suite.binary, &release) {
-        (Some(binary), _) => expand_non_empty("suite.binary", binary, row, expander),
-        (None, None) if needs_binary(raw) => return None,
-        (None, _) => String::new(),
-    };
+    let binary = suite.binary.as_ref().map(|t| expand_non_empty("suite.binary", t, row, expander));
     let sha256 = suite.sha256.as_ref().map(|template| expand_sha256(template, row, expander));
-    Some(Suite {
-        binary,
+    Suite {
+        binary: binary.unwrap_or_default(),
         release,
         registry,
         sha256,
@@ -136,9 +148,24 @@ pub(super) fn resolve(
         focus,
         skip,
         label_filter,
-        timeout: suite.timeout.unwrap_or(DEFAULT_SUITE_TIMEOUT),
+        spec: expand_list("suite.spec", suite.spec.as_ref(), row, expander),
+        spec_list: expand_list("suite.specList", suite.spec_list.as_ref(), row, expander),
+        skip_list: expand_list("suite.skipList", suite.skip_list.as_ref(), row, expander),
+        flake_attempts: suite.flake_attempts.as_ref().map(|attempts| attempts.value),
+        timeout: suite.timeout.unwrap_or(HumanDuration(DEFAULT_SUITE_TIMEOUT)),
         workdir,
-    })
+    }
+}
+
+/// Expands a list whose items must not be blank.
+fn expand_list(
+    key: &str,
+    list: Option<&Spanned<Vec<Template>>>,
+    row: &MatrixRow,
+    expander: &mut TemplateExpander<'_, '_>,
+) -> Vec<String> {
+    let items = list.iter().flat_map(|list| &list.value);
+    items.map(|item| expand_non_empty(key, item, row, expander)).collect()
 }
 
 /// Warns about a certified run that does not select specs. With the suite of Kubernetes v1.36, more than
@@ -189,9 +216,10 @@ fn expand_patterns(
         if text.is_empty() {
             continue;
         }
+        let subject = template.span.prefix(&format!("suite.{key}"));
+        let name_hint = is_pasted_name(&text).then(|| hint_for_pasted_name(key, template.span));
         if text.trim().is_empty() {
-            let message =
-                format!("suite.{key}: a whitespace-only pattern matches nearly every spec");
+            let message = format!("{subject}a whitespace-only pattern matches nearly every spec");
             expander.error_once(
                 Code::BadPattern,
                 template.span,
@@ -199,7 +227,7 @@ fn expand_patterns(
                 Some("remove it".to_owned()),
             );
         } else if let Err(error) = pattern::check(&text) {
-            let message = format!("suite.{key}: not a Go regular expression: {}", error.message);
+            let message = format!("{subject}not a Go regular expression: {}", error.message);
             let excerpt: String = text.chars().skip(error.start).take(error.length).collect();
             let mut hint = format!("see {}", quote(&excerpt));
             if template.referenced_axes().next().is_some() {
@@ -212,22 +240,33 @@ fn expand_patterns(
                 Code::BadPattern,
                 template.subspan(error.start, error.length),
                 message,
-                Some(hint),
+                name_hint.or(Some(hint)),
             );
         } else if key == "skip" && pattern::matches_everything(&text) {
-            let message = format!("suite.skip: {} matches every spec", quote(&text));
+            let message = format!("{subject}{} matches every spec", quote(&text));
             let hint =
                 "remove the part that matches the empty string, such as a | with nothing beside it";
             expander.error_once(Code::BadPattern, template.span, message, Some(hint.to_owned()));
         } else if let Some((from, tag)) = pattern::find_unescaped_tag(&text) {
-            let message = format!("suite.{key}: {tag} matches any one of its letters, not the tag");
+            let message = format!("{subject}{tag} matches any one of its letters, not the tag");
             let span = template.subspan(from, tag.chars().count());
             let hint = format!("write \\[{}\\]", &tag[1..tag.len() - 1]);
-            expander.error_once(Code::BadPattern, span, message, Some(hint));
+            expander.error_once(Code::BadPattern, span, message, name_hint.or(Some(hint)));
         }
         expanded.push(text);
     }
     expanded
+}
+
+/// What to use in place of `suite.focus` or `suite.skip` (as `key` says) for the name of a spec.
+fn hint_for_pasted_name(key: &str, span: Span) -> String {
+    let instead = match (key, span.is_in_file()) {
+        ("focus", true) => "use suite.spec",
+        ("focus", false) => "use --spec",
+        (_, true) => "put it into a file for suite.skipList",
+        (_, false) => "put it into a file for --skip-list",
+    };
+    format!(r"for the name of a spec, {instead}; in a pattern, write \[ and \]")
 }
 
 /// Expands and validates a Kubernetes release, and adds the leading `v` of its image tag.
@@ -239,7 +278,8 @@ fn expand_release(
     let text = expander.expand(template, row, 0);
     let release = format!("v{}", text.trim().trim_start_matches('v'));
     if !is_release(&release) {
-        let message = format!("suite.release: {} is not a release of Kubernetes", quote(&text));
+        let subject = template.span.prefix("suite.release");
+        let message = format!("{subject}{} is not a release of Kubernetes", quote(&text));
         let hint = "write all three numbers, such as v1.36.2".to_owned();
         expander.error_once(Code::BadValue, template.span, message, Some(hint));
     }
@@ -281,8 +321,12 @@ pub(super) fn expand_non_empty(
 ) -> String {
     let text = expander.expand(template, row, 0);
     if text.trim().is_empty() {
-        let hint = "remove the key, or give it a value".to_owned();
-        expander.error_once(Code::BadValue, template.span, format!("{key} is empty"), Some(hint));
+        let (message, hint) = if template.span.is_in_file() {
+            (format!("{key} is empty"), "remove the key, or give it a value")
+        } else {
+            ("the value is empty".to_owned(), "leave out the flag, or give it a value")
+        };
+        expander.error_once(Code::BadValue, template.span, message, Some(hint.to_owned()));
     }
     text
 }

@@ -1,5 +1,4 @@
-//! The run file's `alsoSkip` key: skip patterns, each with a reason, that one target (cluster configuration under test)
-//! adds to `suite.skip`.
+//! The run file's `alsoSkip` key: skip patterns, each with a reason, that one target adds to `suite.skip`.
 
 use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::table::{Object, Ty, required};
@@ -50,7 +49,9 @@ impl RawSuite {
         for RawSkip { pattern, .. } in skips {
             let list =
                 self.skip.get_or_insert_with(|| Spanned { value: Vec::new(), span: pattern.span });
-            list.value.push(pattern.clone());
+            // Those of flags stay last.
+            let position = list.value.partition_point(|skip| skip.span.is_in_file());
+            list.value.insert(position, pattern.clone());
         }
         self
     }

@@ -1,6 +1,9 @@
 //! Arguments and variables that a run file must not set for the suite, because Multibeam sets them itself, or
 //! because they would make the processes of a run differ.
 
+use multibeam_ginkgo::argv::FLAKE_ATTEMPTS_FLAGS;
+use multibeam_model::run::stored::is_worker_variable;
+
 /// A forbidden argument or variable, with the explanation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ForbiddenSetting {
@@ -85,7 +88,7 @@ pub(crate) fn forbidden_argument(arg: &str) -> Option<ForbiddenSetting> {
 /// Whether an argument makes Ginkgo retry failed specs. A certified run may do that, but with a warning.
 pub(crate) fn is_flake_attempts_flag(arg: &str) -> bool {
     let flag = arg.trim_start_matches('-').split('=').next();
-    matches!(flag, Some("ginkgo.flake-attempts" | "ginkgo.flakeAttempts"))
+    flag.is_some_and(|flag| FLAKE_ATTEMPTS_FLAGS.contains(&flag))
 }
 
 /// Why an environment variable is forbidden, or `None` if it is allowed.
@@ -93,6 +96,7 @@ pub(crate) fn forbidden_env_var(name: &str) -> Option<ForbiddenSetting> {
     let restriction = match name {
         "KUBECONFIG" => UseKey("targets[].clusters[].kubeconfig, or the flag --kubeconfig"),
         "GINKGO_PARALLEL_PROTOCOL" => SetByMultibeam,
+        name if is_worker_variable(name) => UseKey("probe, skipIdleWaits, or keepArguments"),
         _ => return None,
     };
     Some(explain(name.to_owned(), &restriction))

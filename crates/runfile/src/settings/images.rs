@@ -52,7 +52,7 @@ pub(crate) fn read(run: &Node, sink: &mut DiagnosticSink<'_>) -> (Images, Option
     let mirror = read_template(node, "mirror", ReferenceScope::Run, sink).map(|template| {
         let mirror = template.expand(&MatrixRow::new(), 0);
         if !is_registry(&mirror) {
-            let message = "images.mirror is not a registry".to_owned();
+            let message = template.span.prefix("images.mirror") + "expected a registry";
             let hint = "write it as in the names of images, such as registry.example.com/k8s";
             sink.error(Code::BadValue, template.span, message, Some(hint.to_owned()));
         }

@@ -13,33 +13,6 @@ const SECOND: HumanDuration = HumanDuration::from_secs(1);
 const HOUR: HumanDuration = HumanDuration::from_secs(3_600);
 const DAY: HumanDuration = HumanDuration::from_secs(86_400);
 
-/// Time between interrupting a spec and killing its process, in which clean-up nodes run. This is
-/// also Ginkgo's default grace period.
-pub(crate) const DEFAULT_GRACE: HumanDuration = HumanDuration::from_secs(30);
-
-/// Maximum attempts for a group of specs when its process, worker, or cluster is lost. After two losses, the group
-/// itself is suspected of causing them, so its third attempt runs alone on a worker.
-pub(crate) const DEFAULT_ATTEMPTS: u32 = 3;
-
-/// How long an unresponsive worker keeps its groups before they are reassigned. The default outlasts a network switch
-/// restart or a paused virtual machine, yet is short compared with an hour-long run.
-pub(crate) const DEFAULT_LEASE: HumanDuration = HumanDuration::from_secs(60);
-
-/// How often a worker reports that it is alive. A dozen reports can be lost before the lease ends.
-pub(crate) const DEFAULT_HEARTBEAT: HumanDuration = HumanDuration::from_secs(5);
-
-/// How long a cluster's API server may be unreachable before the cluster is abandoned. This is long enough for a
-/// control plane node to restart.
-pub(crate) const DEFAULT_CLUSTER_UNREADY_GIVE_UP: HumanDuration = HumanDuration::from_secs(300);
-
-/// How long a target may have no usable worker before it ends as incomplete. This is long enough to
-/// reschedule a pod and pull its image.
-pub(crate) const DEFAULT_NO_WORKER_GIVE_UP: HumanDuration = HumanDuration::from_secs(600);
-
-/// How much output of a suite process is kept on disk. The default fits a whole conformance run (about 20 MiB), but
-/// keeps a spec that prints endlessly from filling the disk.
-pub const DEFAULT_SPOOL_LIMIT: ByteSize = ByteSize::from_mib(64);
-
 /// At least this many heartbeats must fit into a lease. With fewer, a single lost heartbeat could make the lease
 /// expire.
 pub(crate) const MIN_HEARTBEATS_PER_LEASE: u32 = 3;
@@ -51,40 +24,40 @@ pub(crate) static LIMITS: Object = Object {
         optional(
             "grace",
             Ty::Duration { min: SECOND, max: HOUR },
-            "Time that a hung spec gets to clean up before its process is killed. After a stop, the whole suite gets four times as long. Default 30s.",
-        ),
+            "Time that a hung spec gets to clean up before its process is killed. After a stop, the whole suite gets four times as long.",
+        ).with_default(|| Limits::default().grace.to_string()),
         optional(
             "attempts",
             Ty::Int { min: 1, max: 5 },
             "Maximum attempts for a group of specs when its process, worker, or cluster is lost. There are \
              fewer attempts if the API server is lost twice, or if a spec hangs. A failed spec is retried \
-             only with flake attempts. Default 3.",
-        ),
+             only with flake attempts.",
+        ).with_default(|| Limits::default().attempts.to_string()),
         optional(
             "lease",
             Ty::Duration { min: HumanDuration::from_secs(10), max: HOUR },
-            "How long an unresponsive worker keeps its specs. Default 60s.",
-        ),
+            "How long an unresponsive worker keeps its specs.",
+        ).with_default(|| Limits::default().lease.to_string()),
         optional(
             "heartbeat",
             Ty::Duration { min: SECOND, max: HOUR },
-            "How often workers report that they are alive. At least three heartbeats must fit into a lease. Default 5s.",
-        ),
+            "How often workers report that they are alive. At least three heartbeats must fit into a lease.",
+        ).with_default(|| Limits::default().heartbeat.to_string()),
         optional(
             "clusterUnreadyGiveUp",
             Ty::Duration { min: SECOND, max: DAY },
-            "Stop using a cluster whose API server has been unreachable for this long. Default 5m.",
-        ),
+            "Stop using a cluster whose API server has been unreachable for this long.",
+        ).with_default(|| Limits::default().cluster_unready_give_up.to_string()),
         optional(
             "noWorkerGiveUp",
             Ty::Duration { min: SECOND, max: DAY },
-            "End a target as incomplete when it has had no usable worker for this long. Default 10m.",
-        ),
+            "End a target as incomplete when it has had no usable worker for this long.",
+        ).with_default(|| Limits::default().no_worker_give_up.to_string()),
         optional(
             "spoolLimit",
             Ty::Size { min: ByteSize(64 << 10), max: ByteSize::from_mib(64 << 10) },
-            "How much output of a suite process is kept on disk. Default 64MiB.",
-        ),
+            "How much output of a suite process is kept on disk.",
+        ).with_default(|| Limits::default().spool_limit.to_string()),
     ],
     extra: None,
 };
@@ -111,14 +84,15 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
+        let defaults = multibeam_model::run::Limits::default();
         Limits {
-            grace: DEFAULT_GRACE,
-            attempts: DEFAULT_ATTEMPTS,
-            lease: DEFAULT_LEASE,
-            heartbeat: DEFAULT_HEARTBEAT,
-            cluster_unready_give_up: DEFAULT_CLUSTER_UNREADY_GIVE_UP,
-            no_worker_give_up: DEFAULT_NO_WORKER_GIVE_UP,
-            spool_limit: DEFAULT_SPOOL_LIMIT,
+            grace: HumanDuration(defaults.grace),
+            attempts: defaults.attempts,
+            lease: HumanDuration(defaults.lease),
+            heartbeat: HumanDuration(defaults.heartbeat),
+            cluster_unready_give_up: HumanDuration(defaults.cluster_unready),
+            no_worker_give_up: HumanDuration(defaults.no_worker),
+            spool_limit: ByteSize(defaults.spool),
         }
     }
 }

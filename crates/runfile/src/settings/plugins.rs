@@ -11,6 +11,9 @@ use super::suite::ENV_ENTRIES;
 use super::{read_duration_or_size, read_template_map};
 use crate::template::Template;
 
+/// How long a plugin may take.
+pub const DEFAULT_PLUGIN_TIMEOUT: HumanDuration = HumanDuration::from_secs(6 * 3_600);
+
 static ENV_MAP: Object = Object {
     name: "the env of a plugin",
     doc: "Environment variables for the plugin's containers. An empty value removes one.",
@@ -38,8 +41,9 @@ static PLUGIN: Object = Object {
                 min: HumanDuration::from_secs(1),
                 max: HumanDuration::from_secs(30 * 86_400),
             },
-            "How long the plugin may take. Default 6h.",
-        ),
+            "How long the plugin may take.",
+        )
+        .with_default(|| DEFAULT_PLUGIN_TIMEOUT.to_string()),
         optional(
             "namespace",
             Ty::Text,
@@ -87,14 +91,23 @@ pub struct PluginEntry {
 /// The variables of an entry as they are written.
 pub(crate) type RawEnv = Vec<(Spanned<String>, Template)>;
 
-/// Reads the `plugins` of a run. `needs_suite` is set if the run needs a suite even without a `suite` key. Each entry's
-/// variables are returned separately, because they still contain `${...}` references.
+/// Whether a run has plugins, and nothing that needs a suite.
+pub(crate) fn are_alone(run: &Node, has_mode: bool) -> bool {
+    let items = |key| run.get(key).map(Node::items).unwrap_or_default();
+    let needs_suite = has_mode
+        || run.get("certified").and_then(Node::boolean) == Some(true)
+        || run.get("pods").is_some()
+        || items("targets").iter().chain([run]).any(|node| node.get("suite").is_some());
+    !items("plugins").is_empty() && !needs_suite
+}
+
+/// Reads the `plugins` of a run. Each entry's variables are returned separately, because they still contain `${...}`
+/// references.
 pub(crate) fn read(
     run: &Node,
-    needs_suite: bool,
+    has_mode: bool,
     sink: &mut DiagnosticSink<'_>,
 ) -> (PluginList, Vec<RawEnv>) {
-    let items = |key| run.get(key).map(Node::items).unwrap_or_default();
     let entry = |node: &Node| {
         let mut text = |key: &str| {
             let value = node.get(key)?;
@@ -114,8 +127,7 @@ pub(crate) fn read(
         };
         (entry, read_template_map(node, "env", sink))
     };
-    let (entries, env): (Vec<_>, _) = items("plugins").iter().map(entry).unzip();
-    let has_suite = items("targets").iter().chain([run]).any(|node| node.get("suite").is_some());
-    let has_only_plugins = !entries.is_empty() && !has_suite && !needs_suite;
-    (PluginList { entries, is_alone: has_only_plugins }, env)
+    let items = run.get("plugins").map(Node::items).unwrap_or_default();
+    let (entries, env) = items.iter().map(entry).unzip();
+    (PluginList { entries, is_alone: are_alone(run, has_mode) }, env)
 }

@@ -7,6 +7,7 @@ use multibeam_document::human::HumanDuration;
 use multibeam_document::render::quote;
 use multibeam_document::table::{Object, Ty, optional};
 use multibeam_document::yaml::{Node, Span};
+use multibeam_model::run::PodSpec;
 use serde::{Deserialize, Serialize};
 
 use super::{LABEL_ENTRIES, TEXT_TY, read_duration_or_size};
@@ -25,13 +26,11 @@ pub(crate) static PODS: Object = Object {
         optional(
             "image",
             Ty::Text,
-            "Image with the suite. The default tag is the cluster's release. Default \"registry.k8s.io/conformance\".",
-        ),
-        optional(
-            "suite",
-            Ty::Text,
-            "Path of the suite's binary in the image. Default \"/usr/local/bin/e2e.test\".",
-        ),
+            "Image with the suite. The default tag is the cluster's release.",
+        )
+        .with_default(|| format!("{:?}", PodSpec::default().image)),
+        optional("suite", Ty::Text, "Path of the suite's binary in the image.")
+            .with_default(|| format!("{:?}", PodSpec::default().suite)),
         optional(
             "namespace",
             Ty::Text,
@@ -44,8 +43,10 @@ pub(crate) static PODS: Object = Object {
             Ty::List { item: &TEXT_TY, min: 0 },
             "Image pull secrets in the existing namespace.",
         ),
-        optional("cpu", Ty::Scalar, "CPU request of each pod. Default 100m."),
-        optional("memory", Ty::Text, "Memory request of each pod. Default 512Mi."),
+        optional("cpu", Ty::Scalar, "CPU request of each pod.")
+            .with_default(|| PodSpec::default().cpu),
+        optional("memory", Ty::Text, "Memory request of each pod.")
+            .with_default(|| PodSpec::default().memory),
         optional(
             "program",
             Ty::Text,
@@ -57,8 +58,9 @@ pub(crate) static PODS: Object = Object {
                 min: HumanDuration::from_secs(30),
                 max: HumanDuration::from_secs(86_400),
             },
-            "How long the pods wait for `multibeam run --resume` before they delete themselves. Default 10m.",
-        ),
+            "How long the pods wait for `multibeam run --resume` before they delete themselves.",
+        )
+        .with_default(|| HumanDuration(PodSpec::default().patience).to_string()),
     ],
     extra: None,
 };

@@ -18,8 +18,9 @@ pub(crate) static RESULTS: Object = Object {
         optional(
             "dir",
             Ty::Text,
-            "Results directory, with one subdirectory per run. Relative to the run file. Default \"results\".",
-        ),
+            "Results directory, with one subdirectory per run. Relative to the run file.",
+        )
+        .with_default(|| format!("{DEFAULT_RESULTS_DIR:?}")),
         optional(
             "matrixJUnit",
             Ty::Bool,

@@ -7,7 +7,9 @@ use multibeam_document::table::{Object, Ty, optional, required};
 use multibeam_document::yaml::{Node, Span, Spanned};
 use serde::{Deserialize, Serialize};
 
-use super::cluster::{PROCESSES_TY, WORKERS_TY, read_processes};
+use super::cluster::{
+    DEFAULT_PROCESSES, DEFAULT_WORKERS, PROCESSES_TY, WORKERS_TY, read_processes,
+};
 use super::concurrency::{self, CONCURRENCY, Concurrency};
 use super::coverage::{COVERAGE, Coverage};
 use super::images::{self, IMAGES, Images};
@@ -33,6 +35,12 @@ pub(crate) const KIND: &str = "Run";
 /// The name of a run whose file has none.
 pub const DEFAULT_RUN_NAME: &str = "run";
 
+/// How many failed specs `confirmFailures` retries.
+pub const DEFAULT_MAX_RETRIED_SPECS: u32 = 10;
+
+/// How long all retries of `confirmFailures` may take.
+pub const DEFAULT_RETRY_TIME_LIMIT: HumanDuration = HumanDuration::from_secs(15 * 60);
+
 /// The largest seed. Larger integers lose precision in JSON readers that use 64-bit floats.
 pub(crate) const MAX_SEED: u64 = (1 << 53) - 1;
 
@@ -45,13 +53,13 @@ static DEFAULTS: Object = Object {
         optional(
             "processes",
             PROCESSES_TY,
-            "Suite processes per worker, or auto for as many as the cluster and the host can handle. Default 4.",
-        ),
+            "Suite processes per worker, or auto for as many as the cluster and the host can handle.",
+        ).with_default(|| DEFAULT_PROCESSES.to_string()),
         optional(
             "workers",
             WORKERS_TY,
-            "Workers that this machine starts for each cluster. Default 1.",
-        ),
+            "Workers that this machine starts for each cluster.",
+        ).with_default(|| DEFAULT_WORKERS.to_string()),
         optional("labels", LABELS_TY, "Labels for every target."),
     ],
     extra: None,
@@ -63,7 +71,8 @@ pub(crate) static RUN_SCHEMA: Object = Object {
     fields: &[
         required("apiVersion", Ty::Const(API_VERSION), "Version of the format."),
         required("kind", Ty::Const(KIND), "Kind of the document."),
-        optional("name", Ty::Text, "Name of the run in lists and views. Default \"run\"."),
+        optional("name", Ty::Text, "Name of the run in lists and views.")
+            .with_default(|| format!("{DEFAULT_RUN_NAME:?}")),
         optional(
             "certified",
             Ty::Bool,
@@ -116,16 +125,18 @@ pub(crate) static RUN_SCHEMA: Object = Object {
         optional(
             "confirmSpecs",
             Ty::Int { min: 1, max: MAX_ISOLATED_RETRY_SPECS as i64 },
-            "With confirmFailures: maximum number of specs to retry. Default 10.",
-        ),
+            "With confirmFailures: maximum number of specs to retry.",
+        )
+        .with_default(|| DEFAULT_MAX_RETRIED_SPECS.to_string()),
         optional(
             "confirmTimeout",
             Ty::Duration {
                 min: HumanDuration::from_secs(0),
                 max: HumanDuration::from_secs(30 * 86_400),
             },
-            "With confirmFailures: time limit for all retries. Default 15m.",
-        ),
+            "With confirmFailures: time limit for all retries.",
+        )
+        .with_default(|| DEFAULT_RETRY_TIME_LIMIT.to_string()),
         optional(
             "shard",
             Ty::Text,
@@ -259,9 +270,8 @@ pub(crate) struct RawRun {
     pub(crate) run: RunFile,
     /// Where `certified` is written.
     pub(crate) certified_span: Option<Span>,
-    pub(crate) skips_idle_waits: bool,
-    /// Whether the workers are long-running services, which can fetch a suite themselves.
-    pub(crate) is_for_services: bool,
+    /// Whether flags have changed the file.
+    pub(crate) is_patched: bool,
     /// Where `results.dir` is written.
     pub(crate) results_dir_span: Option<Span>,
     /// Where `images.dockerConfig` is written.
@@ -305,13 +315,11 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut DiagnosticSink<'_
         targets: Vec::new(),
     };
     let suite = suite::read(node, sink);
-    let (plugins, plugin_env) =
-        plugins::read(node, certified || mode.is_some() || run.pods.is_some(), sink);
+    let (plugins, plugin_env) = plugins::read(node, mode.is_some(), sink);
     let mut raw = RawRun {
         run,
         certified_span: node.get("certified").map(|value| value.span),
-        skips_idle_waits: boolean("skipIdleWaits"),
-        is_for_services: false,
+        is_patched: false,
         results_dir_span,
         docker_config_span,
         suite,
@@ -322,7 +330,12 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut DiagnosticSink<'_
         labels: Vec::new(),
         targets: Vec::new(),
     };
-    if let Some(value) = node.get("skipIdleWaits").filter(|_| certified && raw.skips_idle_waits) {
+    // The flag is refused only when a run starts, so that `plan` can show what it would save.
+    if certified
+        && boolean("skipIdleWaits")
+        && let Some(value) = node.get("skipIdleWaits")
+        && value.span.is_in_file()
+    {
         let message = "skipIdleWaits is not allowed in a certified run".to_owned();
         let hint = "remove it, or set certified: false".to_owned();
         sink.error(Code::NotCertifiable, value.span, message, Some(hint));

@@ -41,8 +41,9 @@ pub(crate) static SPEC_TIMEOUT: Object = Object {
         optional(
             "default",
             TIMEOUT_TY,
-            "The timeout for specs that no rule matches, such as 20m, or off. Default 1h; off in a certified run.",
-        ),
+            "The timeout for specs that no rule matches, such as 20m, or off.",
+        )
+        .with_default(|| format!("{DEFAULT_SPEC_TIMEOUT}; off in a certified run")),
         optional(
             "byTag",
             Ty::List { item: &RULE_TY, min: 0 },

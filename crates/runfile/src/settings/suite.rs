@@ -6,14 +6,13 @@ use multibeam_document::diagnostic::DiagnosticSink;
 use multibeam_document::human::HumanDuration;
 use multibeam_document::table::{KeyRule, Object, Ty, UserDefinedKeys, optional};
 use multibeam_document::yaml::{Node, Spanned};
+use multibeam_model::run::{DEFAULT_SUITE_TIMEOUT, SuiteSpec};
 use serde::{Deserialize, Serialize};
 
-use super::{TEXT_TY, read_duration_or_size, read_template, read_template_list, read_template_map};
+use super::{
+    TEXT_TY, read_duration_or_size, read_template, read_template_list, read_template_map, read_u32,
+};
 use crate::template::{ReferenceScope, Template};
-
-/// The time limit for a whole suite, the same as in Kubernetes' conformance image. Ginkgo's own default is
-/// one hour, after which it reports all remaining specs as skipped.
-pub(crate) const DEFAULT_SUITE_TIMEOUT: HumanDuration = HumanDuration::from_secs(24 * 3_600);
 
 pub(super) static ENV_ENTRIES: UserDefinedKeys = UserDefinedKeys {
     keys: KeyRule {
@@ -39,12 +38,12 @@ pub(crate) static SUITE: Object = Object {
         optional(
             "binary",
             Ty::Text,
-            "Path of the suite, a Ginkgo v2 test binary such as Kubernetes' e2e.test. Relative to the run file. This or release is required, here or in the target, unless the run is on services, has pods, or has only plugins.",
+            "Path of the suite, a Ginkgo v2 test binary such as Kubernetes' e2e.test. Relative to the run file.",
         ),
         optional(
             "release",
             Ty::Scalar,
-            "Instead of binary: a release of Kubernetes, such as v1.36.2. Its e2e.test and kubectl are taken from the official conformance image.",
+            "Instead of binary: a release of Kubernetes, such as v1.36.2. Its e2e.test and kubectl are taken from the official conformance image. Default: the release of the target's clusters.",
         ),
         optional(
             "registry",
@@ -78,13 +77,35 @@ pub(crate) static SUITE: Object = Object {
         ),
         optional("labelFilter", Ty::Text, "Ginkgo's label filter, such as 'sig-network && !Slow'."),
         optional(
+            "spec",
+            Ty::List { item: &TEXT_TY, min: 0 },
+            "Names of specs, or parts of names. Only these specs and those of specList run, if the other filters select them. Not allowed in a certified run.",
+        ),
+        optional(
+            "specList",
+            Ty::List { item: &TEXT_TY, min: 0 },
+            "Files with the whole names of specs to run, one in each line. Relative to the run file. Not allowed in a certified run.",
+        ),
+        optional(
+            "skipList",
+            Ty::List { item: &TEXT_TY, min: 0 },
+            "Files with the whole names of specs to leave out, one in each line. Relative to the run file. Not allowed in a certified run.",
+        ),
+        optional(
+            "flakeAttempts",
+            Ty::Int { min: 1, max: u32::MAX as i64 },
+            "How often a failing spec is run at most.",
+        )
+        .with_default(|| SuiteSpec::default().flake_attempts.to_string()),
+        optional(
             "timeout",
             Ty::Duration {
                 min: HumanDuration::from_secs(1),
                 max: HumanDuration::from_secs(30 * 86_400),
             },
-            "Time limit for the whole suite, per process. Default 24h.",
-        ),
+            "Time limit for the whole suite, per process.",
+        )
+        .with_default(|| HumanDuration(DEFAULT_SUITE_TIMEOUT).to_string()),
         optional(
             "workdir",
             Ty::Text,
@@ -120,6 +141,18 @@ pub struct Suite {
     pub skip: Vec<String>,
     /// Ginkgo's label filter.
     pub label_filter: Option<String>,
+    /// Names of specs to run, or parts of names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spec: Vec<String>,
+    /// The paths of files with names of specs to run, as written.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spec_list: Vec<String>,
+    /// The paths of files with names of specs to leave out, as written.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skip_list: Vec<String>,
+    /// How often a failing spec is run at most, if the key is there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flake_attempts: Option<u32>,
     /// Time limit for the whole suite, per process.
     pub timeout: HumanDuration,
     /// The working directory as written; the caller resolves it relative to the run file.
@@ -138,6 +171,10 @@ pub(crate) struct RawSuite {
     pub(crate) focus: Option<Spanned<Vec<Template>>>,
     pub(crate) skip: Option<Spanned<Vec<Template>>>,
     pub(crate) label_filter: Option<Template>,
+    pub(crate) spec: Option<Spanned<Vec<Template>>>,
+    pub(crate) spec_list: Option<Spanned<Vec<Template>>>,
+    pub(crate) skip_list: Option<Spanned<Vec<Template>>>,
+    pub(crate) flake_attempts: Option<Spanned<u32>>,
     pub(crate) timeout: Option<HumanDuration>,
     pub(crate) workdir: Option<Template>,
     /// Whether there is a `binary` or `release` key, even if its value is invalid.
@@ -165,15 +202,30 @@ impl RawSuite {
             focus: self.focus.clone().or_else(|| shared.focus.clone()),
             skip: self.skip.clone().or_else(|| shared.skip.clone()),
             label_filter: self.label_filter.clone().or_else(|| shared.label_filter.clone()),
+            spec: self.spec.clone().or_else(|| shared.spec.clone()),
+            spec_list: self.spec_list.clone().or_else(|| shared.spec_list.clone()),
+            skip_list: self.skip_list.clone().or_else(|| shared.skip_list.clone()),
+            flake_attempts: self.flake_attempts.clone().or_else(|| shared.flake_attempts.clone()),
             timeout: self.timeout.or(shared.timeout),
             workdir: self.workdir.clone().or_else(|| shared.workdir.clone()),
             has_binary_or_release: self.has_binary_or_release || shared.has_binary_or_release,
         }
     }
 
+    /// The keys that select specs by name, each with its first value, if they have one.
+    pub(crate) fn name_filters(&self) -> impl Iterator<Item = (&'static str, &Template)> {
+        let lists = [
+            ("suite.spec", &self.spec),
+            ("suite.specList", &self.spec_list),
+            ("suite.skipList", &self.skip_list),
+        ];
+        lists.into_iter().filter_map(|(key, list)| Some((key, list.as_ref()?.value.first()?)))
+    }
+
     /// All string values of the suite.
     pub(crate) fn templates(&self) -> impl Iterator<Item = &Template> {
-        let lists = [&self.args, &self.focus, &self.skip];
+        let lists =
+            [&self.args, &self.focus, &self.skip, &self.spec, &self.spec_list, &self.skip_list];
         let binary_keys = [&self.binary, &self.release, &self.registry, &self.sha256];
         let singles = binary_keys.into_iter().chain([&self.label_filter, &self.workdir]);
         singles
@@ -200,6 +252,12 @@ pub(crate) fn read(parent: &Node, sink: &mut DiagnosticSink<'_>) -> RawSuite {
         focus: read_template_list(node, "focus", sink),
         skip: read_template_list(node, "skip", sink),
         label_filter: read_template(node, "labelFilter", ReferenceScope::Target, sink),
+        spec: read_template_list(node, "spec", sink),
+        spec_list: read_template_list(node, "specList", sink),
+        skip_list: read_template_list(node, "skipList", sink),
+        flake_attempts: node.get("flakeAttempts").and_then(|value| {
+            Some(Spanned { value: read_u32(node, "flakeAttempts")?, span: value.span })
+        }),
         timeout: read_duration_or_size(node, "timeout"),
         workdir: read_template(node, "workdir", ReferenceScope::Target, sink),
         has_binary_or_release: node.get("binary").is_some() || node.get("release").is_some(),

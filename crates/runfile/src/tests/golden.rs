@@ -1,5 +1,5 @@
 //! Every file in `tests/bad` gives exactly the diagnostics in the file next to it. Every file in
-//! `tests/good` and every example gives exactly the expected run. `MULTIBEAM_BLESS=1` rewrites the
+//! `tests/good` and every example gives exactly the expected run. `UPDATE=1` rewrites the
 //! expected files.
 
 use std::fs;
@@ -22,7 +22,7 @@ fn files(dir: &str) -> Vec<PathBuf> {
 
 /// Compares the text with a golden file, or writes the file. Returns the difference, if there is one.
 fn diff_against_golden(path: &Path, actual: &str) -> Option<String> {
-    if std::env::var_os("MULTIBEAM_BLESS").is_some() {
+    if std::env::var_os("UPDATE").is_some() {
         fs::write(path, actual).unwrap();
         return None;
     }
@@ -36,7 +36,7 @@ fn json(run: &RunFile) -> String {
 }
 
 fn assert_no_mismatches(mismatches: Vec<String>) {
-    let hint = "MULTIBEAM_BLESS=1 rewrites the expected files";
+    let hint = "UPDATE=1 rewrites the expected files";
     assert!(
         mismatches.is_empty(),
         "{} differ ({hint})\n{}",

@@ -2,7 +2,7 @@
 //! file has errors.
 
 use crate::mention::{MentionedResource, ResourceMention};
-use crate::read;
+use crate::{Patch, read};
 
 const TEXT: &str = "apiVersion: multibeam.dev/v1
 kind: Run
@@ -27,6 +27,8 @@ fn describe(mention: &ResourceMention) -> (usize, usize, String) {
         MentionedResource::Binary { target, path } => format!("{target} runs {path}"),
         MentionedResource::Release { target, release } => format!("{target} runs {release}"),
         MentionedResource::Digest { path, sha256 } => format!("{path} is {}", &sha256[..4]),
+        MentionedResource::SuiteOfClusters { target } => format!("{target} asks its clusters"),
+        MentionedResource::NameList { path } => format!("names in {path}"),
         MentionedResource::WorkDir { path } => format!("in {path}"),
         MentionedResource::Kubeconfig { cluster, path, context } => {
             let position = mention.context.as_ref();
@@ -42,7 +44,7 @@ fn describe(mention: &ResourceMention) -> (usize, usize, String) {
 
 #[test]
 fn everything_that_is_named_has_a_position() {
-    let file = read("run.yaml", TEXT.as_bytes(), None);
+    let file = read("run.yaml", TEXT.as_bytes(), None, &Patch::default());
     assert_eq!(file.run, None, "the empty kubeconfig is a mistake");
     assert_eq!(file.found.items.len(), 1, "{}", file.found);
     let mentions: Vec<_> = file.mentions.iter().map(describe).collect();
@@ -65,7 +67,7 @@ fn everything_that_is_named_has_a_position() {
         expected.map(|(line, column, description)| (line, column, description.to_owned()))
     );
     let (good, mentions) = (TEXT.replace(", kubeconfig: ''", ""), file.mentions);
-    let file = read("run.yaml", good.as_bytes(), None);
+    let file = read("run.yaml", good.as_bytes(), None, &Patch::default());
     assert_eq!(file.run.expect("no mistakes").targets.len(), 4);
     assert_eq!(file.mentions, mentions);
 }
@@ -73,7 +75,7 @@ fn everything_that_is_named_has_a_position() {
 #[test]
 fn a_file_that_is_not_a_run_file_names_nothing() {
     for text in ["", "suite: [", "apiVersion: multibeam.dev/v9\nsuite: {binary: x}\n"] {
-        let file = read("run.yaml", text.as_bytes(), None);
+        let file = read("run.yaml", text.as_bytes(), None, &Patch::default());
         assert!(file.run.is_none() && file.found.has_errors() && file.mentions.is_empty());
     }
 }

@@ -77,15 +77,11 @@ fn yaml_files(subdir: &str) -> Vec<(PathBuf, String)> {
 #[test]
 fn the_checked_in_schema_is_the_generated_one() {
     let path = dir().join("schema/run.schema.json");
-    if std::env::var_os("MULTIBEAM_BLESS").is_some() {
+    if std::env::var_os("UPDATE").is_some() {
         fs::write(&path, schema_text()).unwrap();
     }
     let checked_in = fs::read_to_string(&path).unwrap_or_default();
-    assert!(
-        checked_in == schema_text(),
-        "{} is old (MULTIBEAM_BLESS=1 rewrites it)",
-        path.display()
-    );
+    assert!(checked_in == schema_text(), "{} is old (UPDATE=1 rewrites it)", path.display());
 }
 
 #[test]
@@ -116,7 +112,7 @@ fn files_with_type_errors_are_invalid_under_the_schema() {
     let validator = jsonschema::validator_for(&schema()).unwrap();
     let types = [Code::UnknownKey, Code::MissingKey, Code::WrongType, Code::Format];
     // Rules about two keys at once, which only the parser checks.
-    let parser_only = ["context without kubeconfig", "the target has no suite.binary"];
+    let parser_only = ["context without kubeconfig"];
     let mut checked = 0;
     for (path, text) in yaml_files("bad") {
         let Some(value) = to_json(&text) else {

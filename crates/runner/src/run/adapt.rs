@@ -10,7 +10,7 @@ use multibeam_model::idle_waits;
 use multibeam_model::round::repeat_mode;
 use multibeam_model::run::{PodSpec, RunSpec};
 use multibeam_runs::report_dir::REPORT_DIR_FLAG;
-use multibeam_runs::request::options::{RunOptions, StoredProbeMode};
+use multibeam_runs::request::options::RunOptions;
 use multibeam_support::error::Error;
 use multibeam_worker::discover::inspect_blocking;
 
@@ -20,14 +20,7 @@ use crate::setup::suites::query::suite_accepts_flag;
 /// Copies the options that affect the coordinator and the workers into the specification.
 pub(super) fn apply_options(options: &RunOptions, spec: &mut RunSpec) {
     spec.seed = options.seed.or(spec.seed);
-    for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {
-        if let Some(StoredProbeMode(mode)) = options.probe {
-            mode.set(&mut suite.env);
-        }
-        if options.skip_idle_waits {
-            idle_waits::enable_skipping(suite);
-        }
-    }
+    apply_worker_options(options, spec);
     idle_waits::set_run_mode(spec);
     if let Some(rounds) = options.repeat {
         spec.certified = false;
@@ -39,6 +32,15 @@ pub(super) fn apply_options(options: &RunOptions, spec: &mut RunSpec) {
         if let Some(image) = &overrides.image {
             pods.image.clone_from(image);
         }
+    }
+}
+
+/// Copies the options that say how workers treat the suites.
+pub(super) fn apply_worker_options(options: &RunOptions, spec: &mut RunSpec) {
+    for target in &mut spec.targets {
+        let worker = &mut target.suite.worker;
+        worker.probe = options.probe.unwrap_or(worker.probe);
+        worker.skips_idle_waits |= options.skip_idle_waits;
     }
 }
 

@@ -48,7 +48,8 @@ pub(super) enum RunSource {
     Retries(Box<RunSpec>),
     FailuresOf {
         run: String,
-        name_filter: Option<String>,
+        /// The values of `--spec`, which select among the failed specs.
+        name_filters: Vec<String>,
         file: Option<PathBuf>,
         flags: Box<Selection>,
     },
@@ -95,9 +96,11 @@ impl Run {
         run: String,
         name_filter: Option<String>,
         file: Option<PathBuf>,
-        flags: Selection,
+        mut flags: Selection,
     ) -> Self {
-        Self::new(RunSource::FailuresOf { run, name_filter, file, flags: Box::new(flags) })
+        let name_filters =
+            name_filter.into_iter().chain(std::mem::take(&mut flags.specs)).collect();
+        Self::new(RunSource::FailuresOf { run, name_filters, file, flags: Box::new(flags) })
     }
 
     pub(super) fn from_retries(spec: RunSpec) -> Self {

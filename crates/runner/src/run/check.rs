@@ -3,7 +3,7 @@
 use futures::future::OptionFuture;
 use multibeam_runs::grpc::site;
 use multibeam_runs::triage::repeat;
-use multibeam_support::error::Error;
+use multibeam_support::error::{Error, ErrorKind};
 
 use super::context::TargetContexts;
 use super::preflight;
@@ -79,5 +79,6 @@ pub(super) async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
     if let Some(rounds) = options.repeat {
         repeat::expand_into_rounds(spec, rounds);
     }
+    spec.check_size_of_names().map_err(|text| Error::from_text(ErrorKind::Input, text))?;
     options.report_destination().map_or(Ok(()), |reports| reports.delete_stale_reports(Some(spec)))
 }

@@ -1,9 +1,9 @@
 //! Rejects incompatible run options, whether they come from flags, a run file, or the API.
 
-use multibeam_probe::Mode as ProbeMode;
+use multibeam_model::run::ProbeMode;
 use multibeam_runfile::bounds::{MAX_ISOLATED_RETRY_SPECS, MAX_TARGETS};
 use multibeam_runs::grpc::limitations::ServiceLimitation;
-use multibeam_runs::request::options::{RunOptions, StoredProbeMode};
+use multibeam_runs::request::options::RunOptions;
 use multibeam_support::error::Error;
 use multibeam_text::count;
 
@@ -123,7 +123,7 @@ pub(super) fn reject_conflicting_options(
             "add it",
         ),
         (
-            run.has_only_plugins && options.probe == Some(StoredProbeMode(ProbeMode::Require)),
+            run.has_only_plugins && options.probe == Some(ProbeMode::Require),
             "--require-ready needs Kubernetes' suite, not only plugins",
             "--mode or --focus adds the suite",
         ),

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::event::EventKind;
+use multibeam_model::run::ProbeMode;
 use multibeam_model::run::{RunSpec, TargetSpec};
-use multibeam_probe::Mode as ProbeMode;
 use multibeam_reader::RunResults;
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_run_format::triage::{KnownFailureSpec, PassFailTally};

@@ -8,14 +8,16 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::secrets::{ENCRYPTED_PREFIX, mask_line};
 use multibeam_runs::request::FlagDigests;
 use multibeam_runs::secrets::{decrypt_text, encrypt_text};
-use multibeam_support::files::read_text;
+use multibeam_support::files::read_limited;
 use multibeam_support::notice::Notices;
+use multibeam_text::decode;
 use sha2::{Digest as _, Sha256};
 
 use super::builder::{Run, RunSource};
 use super::new_kubeconfigs::KubeconfigSource;
 use crate::addons::plugins::PluginOptions;
 use crate::setup::run_file::clusters::ClusterSelection;
+use crate::setup::run_file::name_lists::MAX_NAME_LIST_BYTES;
 use crate::setup::suites::selection::Selection;
 
 /// The name for the arguments after `--` in messages.
@@ -33,9 +35,9 @@ impl GivenFlags {
             RunSource::FileOrFlags(file, selection) => {
                 flags.add_file_and_selection(file.as_deref(), selection)
             }
-            RunSource::FailuresOf { run, name_filter, file, flags: selection } => {
+            RunSource::FailuresOf { run, name_filters, file, flags: selection } => {
                 flags.add("--rerun-failed", [run]);
-                flags.add("--spec", name_filter);
+                flags.add("--spec", name_filters);
                 flags.add_file_and_selection(file.as_deref(), selection);
             }
             RunSource::Resume { repeated_flags: repeated, .. } => return repeated.clone(),
@@ -62,6 +64,9 @@ impl GivenFlags {
             focus,
             skip,
             label_filter,
+            specs,
+            spec_lists,
+            skip_lists,
             labels,
             name,
             flake_attempts,
@@ -75,13 +80,7 @@ impl GivenFlags {
             save,
         } = selection;
         if let Some(path) = file {
-            self.0.entry("--file").or_default();
-            // Compare the content only of a regular file. A pipe can be read only once, so reading it here would
-            // consume the run file.
-            if let Some(text) = path.is_file().then(|| read_text(path).ok()).flatten() {
-                self.add("--file", text.lines());
-                self.add_paths("--file", &[path.to_owned()]);
-            }
+            self.add_file("--file", path);
         }
         self.add_clusters(clusters);
         // These values may be paths, so make them absolute. That is harmless for a release or a registry name, because
@@ -91,6 +90,12 @@ impl GivenFlags {
         self.add("--focus", BTreeSet::from_iter(focus));
         self.add("--skip", BTreeSet::from_iter(skip));
         self.add("--label-filter", label_filter);
+        self.add("--spec", specs);
+        for (flag, paths) in [("--spec-list", spec_lists), ("--skip-list", skip_lists)] {
+            for path in paths {
+                self.add_file(flag, path);
+            }
+        }
         self.add("--label", sorted_pairs(labels));
         self.add("--name", name);
         self.add("--flake-attempts", flake_attempts);
@@ -102,6 +107,18 @@ impl GivenFlags {
         self.add_paths("--save", save.as_slice());
         self.add_paths("--plugin", plugins);
         self.add("--plugin-timeout", plugin_timeout.map(|time| time.as_millis()));
+    }
+
+    fn add_file(&mut self, flag: &'static str, path: &Path) {
+        self.0.entry(flag).or_default();
+        // Compare the content only of a regular file. A pipe can be read only once, so reading it here would consume it.
+        if path.is_file()
+            && let Ok(bytes) = read_limited(path, MAX_NAME_LIST_BYTES)
+            && let Some(text) = decode(&bytes)
+        {
+            self.add(flag, text.lines());
+            self.add_paths(flag, &[path.to_owned()]);
+        }
     }
 
     fn add_clusters(&mut self, ClusterSelection { kubeconfig, context }: &ClusterSelection) {

@@ -14,7 +14,7 @@ use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_support::notice::Notices;
 
 use crate::setup::run_file::clusters::{ChosenCluster, ClusterSelection, resolve_cluster_flags};
-use crate::setup::suites::selection::kubeconfig_path;
+use crate::setup::suites::selection::targets::kubeconfig_path;
 
 /// Where a resume looks for new kubeconfigs.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use multibeam_ginkgo::argv::given::{REPORT_FLAGS, take_flag_values};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_kubernetes::{ClusterAccess, Diagnosis, RunRequirements, Severity};
 use multibeam_model::run::{ClusterSpec, RunSpec};
-use multibeam_model::worker_options::run_as_ginkgo;
+
 use multibeam_support::error::Error;
 use multibeam_support::notice::{Notice, Notices};
 use multibeam_worker::agent::host::missing_programs;
@@ -20,7 +20,7 @@ use crate::addons::shards::changing_names::ChangingSpecNames;
 use crate::setup::doctor::open_and_diagnose;
 use crate::setup::run_file::kubeconfigs;
 use crate::setup::run_file::origin::RunOrigin;
-use crate::setup::suites::discovery::discover_catalogs;
+use crate::setup::suites::discovery::{discover_catalogs, warn_of_filters};
 use crate::setup::suites::releases::{suite_release_for_cluster, target_releases};
 
 /// Checks a run that will execute in this process, and fills in its seed and its suite digests. `acts_as_ginkgo` is set
@@ -39,6 +39,7 @@ pub(super) async fn preflight_local_run(
     }
     adapt_to_pods(spec)?;
     adjust_arguments(spec, acts_as_ginkgo);
+    spec.has_checked_filters = spec.pods.is_none();
     let seed = *spec.seed.get_or_insert_with(multibeam_coordinator::random_seed);
     let cluster_checks = async {
         if !acts_as_ginkgo {
@@ -54,6 +55,9 @@ pub(super) async fn preflight_local_run(
     let ((), suites) = tokio::join!(cluster_checks, discover_catalogs(spec, seed, origin, notices));
     let suites = suites?;
     let changing_names = ChangingSpecNames::detect(spec, &suites, notices).await?;
+    if !acts_as_ginkgo {
+        warn_of_filters(spec, &suites, origin, notices);
+    }
     warn_if_not_certifiable(spec, &suites, notices);
     warn_of_missing_executables(spec, &suites, notices);
     for (targets, suite) in suites {
@@ -74,13 +78,14 @@ pub(super) fn preflight_service_run(
     kubeconfigs::remove_for_services(spec, origin, notices);
     adjust_arguments(spec, acts_as_ginkgo);
     spec.pods = None;
+    spec.has_checked_filters = false;
     pin_suite_digests(spec);
 }
 
 fn adjust_arguments(spec: &mut RunSpec, acts_as_ginkgo: bool) {
     for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {
         if acts_as_ginkgo {
-            run_as_ginkgo(suite);
+            suite.worker.runs_as_ginkgo = true;
         } else {
             // Remove Ginkgo's report flags. A rerun inherits them from an earlier `multibeam ginkgo` run, and would
             // overwrite that run's reports.

@@ -25,6 +25,7 @@ use multibeam_text::{count, with_hint};
 
 use crate::setup::run_file::origin::RunOrigin;
 use crate::setup::suites::discovery::discover_catalogs;
+use crate::setup::suites::selection::RerunFilters;
 
 /// The specs and problems that an earlier run left unresolved.
 #[derive(Debug)]
@@ -38,10 +39,9 @@ pub(super) struct Rerun {
     /// The failed specs that `--spec` or a filter leaves out.
     left_out: BTreeSet<String>,
     /// The user's `--spec`.
-    name_filter: Option<String>,
-    /// `None` if the command line has no spec filter. Otherwise the user's `--focus` values, which are empty if only
-    /// other filters were given.
-    user_focus: Option<Vec<String>>,
+    name_filters: Vec<String>,
+    /// The user's other filters, if there are any.
+    user_filters: Option<RerunFilters>,
 }
 
 /// The specs of a target that are to run again, by their names in the earlier results.
@@ -98,7 +98,7 @@ impl Rerun {
     /// Adapts an earlier run's specification for its rerun, and keeps only the targets with specs to rerun.
     pub(super) fn retain_targets_to_rerun(
         earlier: &Run,
-        name_filter: Option<&str>,
+        name_filters: &[String],
         spec: &mut RunSpec,
     ) {
         let failed = earlier
@@ -109,9 +109,8 @@ impl Rerun {
         let failed: SpecList = failed.map(|test| test.name.as_str()).collect();
         // A filter that matches nothing here may include spec labels, which only the suite knows. Ignore it for now:
         // `apply_name_filter` applies it later.
-        let matching = name_filter
-            .map(|name_filter| failed.find_by_name(name_filter))
-            .filter(|matching| !matching.is_empty());
+        let matches: Vec<_> = name_filters.iter().map(|name| failed.find_by_name(name)).collect();
+        let is_narrowed = !matches.is_empty() && matches.iter().all(|specs| !specs.is_empty());
         spec.name = format!("{} (failures of {})", spec.name, earlier.id);
         spec.targets.retain_mut(|target| {
             // The suite may have been fixed in the meantime.
@@ -123,9 +122,11 @@ impl Rerun {
                 .filter(|previous| previous.name == target.name)
                 .for_each(|previous| to_rerun.add(previous));
             to_rerun.check_test_main(to_rerun.may_fail_in_test_main);
-            matching.as_ref().map_or(!to_rerun.is_empty(), |matching| {
-                matching.iter().any(|spec| to_rerun.failed.contains(spec.text()))
-            })
+            if is_narrowed {
+                matches.iter().flatten().any(|spec| to_rerun.failed.contains(spec.text()))
+            } else {
+                !to_rerun.is_empty()
+            }
         });
     }
 
@@ -133,8 +134,8 @@ impl Rerun {
     /// earlier targets that the new run lacks.
     pub(super) fn new(
         earlier: Run,
-        name_filter: Option<String>,
-        user_focus: Option<Vec<String>>,
+        name_filters: Vec<String>,
+        user_filters: Option<RerunFilters>,
         spec: &mut RunSpec,
         notices: &Notices,
     ) -> Result<Self, Error> {
@@ -147,10 +148,10 @@ impl Rerun {
                 .iter()
                 .filter(|previous| previous.name == target.name || is_unmatched(&previous.name));
             previous.for_each(|previous| to_rerun.add(previous));
-            if name_filter.is_some() {
+            if !name_filters.is_empty() {
                 to_rerun.inconclusive.clear();
             }
-            if name_filter.is_some() || user_focus.is_some() {
+            if !name_filters.is_empty() || user_filters.is_some() {
                 to_rerun.passed_unchecked.clear();
             }
             to_rerun.check_test_main(to_rerun.may_fail_in_test_main);
@@ -160,13 +161,17 @@ impl Rerun {
             return Err(Error::input(format!("no spec failed in run {run}"))
                 .hint("`multibeam report` shows what these results have"));
         }
-        let unfiltered = earlier.targets.iter().filter(|_| name_filter.is_none());
-        let problems = unfiltered.flat_map(|target| inherited_problems(target, notices)).collect();
+        let mut problems = Vec::new();
+        if name_filters.is_empty() {
+            problems.extend(
+                earlier.targets.iter().flat_map(|target| inherited_problems(target, notices)),
+            );
+        }
         spec.targets.retain(|target| !targets[&target.name].is_empty());
         spec.certified = false;
         spec.mode = None;
         spec.rerun_of = Some(run.clone());
-        Ok(Self { run, targets, problems, left_out: BTreeSet::new(), name_filter, user_focus })
+        Ok(Self { run, targets, problems, left_out: BTreeSet::new(), name_filters, user_filters })
     }
 
     /// Sets each target's focus to the specs to rerun. Returns the specs for which the rerun must have results.
@@ -178,10 +183,19 @@ impl Rerun {
     ) -> Result<RerunExpectations, Error> {
         // Default to a focus that matches everything, because with no focus Kubernetes' suite skips its `[Feature:...]`
         // specs.
-        let user_focus = self.user_focus.clone().filter(|focus| !focus.is_empty());
+        let user_focus = self
+            .user_filters
+            .as_ref()
+            .map(|filters| filters.focus.clone())
+            .filter(|focus| !focus.is_empty());
+        let has_spec_list = self.user_filters.as_ref().is_some_and(|filters| filters.has_spec_list);
         for target in &mut spec.targets {
             take_flag_values(&mut target.suite.args, &["ginkgo.focus"]);
             target.suite.focus = user_focus.clone().unwrap_or_else(|| vec![".".to_owned()]);
+            target.suite.names.parts.clear();
+            if !has_spec_list {
+                target.suite.names.selected.clear();
+            }
         }
         let specs = if is_local && spec.pods.is_none() {
             self.select_in_suites(spec, notices).await?
@@ -211,7 +225,7 @@ impl Rerun {
         spec: &mut RunSpec,
         notices: &Notices,
     ) -> Result<BTreeMap<String, BTreeSet<String>>, Error> {
-        if self.user_focus.is_some() {
+        if self.user_filters.is_some() {
             return Err(Error::input(
                 "in pods and on services, filters cannot narrow --rerun-failed",
             )
@@ -294,7 +308,7 @@ impl Rerun {
                 |selection| specs.iter().any(|index| suite.specs[*index].selection == selection);
             if has_selection(Selection::Selected) {
                 indexes.extend(specs);
-            } else if self.user_focus.is_some() && has_selection(Selection::Skipped) {
+            } else if self.user_filters.is_some() && has_selection(Selection::Skipped) {
                 filtered_out.push(name.as_str());
             } else {
                 missing.push(name.as_str());
@@ -325,7 +339,9 @@ impl Rerun {
         &mut self,
         suites: &BTreeMap<String, (&Catalog, SpecList)>,
     ) -> Result<(), Error> {
-        let Some(name_filter) = &self.name_filter else { return Ok(()) };
+        if self.name_filters.is_empty() {
+            return Ok(());
+        }
         let ids = |target: &str, name: &str| {
             let listed = suites.get(target).into_iter().flat_map(|(_, list)| {
                 list.resolve(name, NameSource::Tool)
@@ -338,13 +354,18 @@ impl Rerun {
         let failed = self.targets.iter().flat_map(|(target, to_rerun)| {
             to_rerun.failed.iter().flat_map(|name| ids(target, name))
         });
-        let matching = failed.collect::<SpecList>().find_by_name(name_filter);
-        if matching.is_empty() {
-            let run = &self.run;
-            return Err(Error::input(format!(
-                "no failed spec of run {run} has {name_filter:?} in its name"
-            ))
-            .hint(format!("`multibeam logs {run} --failed` shows them")));
+        let failed: SpecList = failed.collect();
+        let mut matching = BTreeSet::new();
+        for name in &self.name_filters {
+            let specs = failed.find_by_name(name);
+            if specs.is_empty() {
+                let run = &self.run;
+                return Err(Error::input(format!(
+                    "no failed spec of run {run} has {name:?} in its name"
+                ))
+                .hint(format!("`multibeam logs {run} --failed` shows them")));
+            }
+            matching.extend(specs);
         }
         for (target, to_rerun) in &mut self.targets {
             let is_left_out =
@@ -375,7 +396,9 @@ fn inherited_problems(target: &TargetRun, notices: &Notices) -> Vec<Problem> {
         let consequence =
             if is_failed_suite_node(test) { ", so all specs of its target run again" } else { "" };
         notices.warn(format_args!("{} also failed, but is not a spec{consequence}", test.name));
-        reasons.extend(is_plugin_test(&test.name).then(|| format!("{} failed", test.name)));
+        if is_plugin_test(&test.name) {
+            reasons.push(format!("{} failed", test.name));
+        }
     }
     if !identifies_all_specs(target) {
         notices.warn(format_args!(

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use multibeam_model::RunId;
-use multibeam_probe::Mode as ProbeMode;
+use multibeam_model::run::ProbeMode;
 use multibeam_proto::aggregator::v1::{RunState, Verdict};
 use multibeam_proto::coordinator::v1::{ListRunsRequest, SubmitRequest};
 use multibeam_reader::RunResults;
@@ -13,7 +13,7 @@ use multibeam_runs::fetch;
 use multibeam_runs::fetch::fetch_all_result_files;
 use multibeam_runs::grpc::served::RunClient;
 use multibeam_runs::request::RunRequest;
-use multibeam_runs::request::options::{RunOptions, StoredProbeMode};
+use multibeam_runs::request::options::RunOptions;
 use multibeam_runs::triage::first_run::{FirstRun, UnfinishedReason};
 use multibeam_runs::triage::retry_plan::{RetryPlan, has_retryable_failures};
 use multibeam_runs::triage::service_retries::{
@@ -170,8 +170,7 @@ fn submission(
     let mut spec = first_run.run_spec_for(&plan.targets());
     spec.name = format!("{} (tries)", spec.name);
     let seed = Some(retries.first_run.summary.seed);
-    let options =
-        RunOptions { seed, probe: Some(StoredProbeMode(ProbeMode::Off)), ..RunOptions::default() };
+    let options = RunOptions { seed, probe: Some(ProbeMode::Off), ..RunOptions::default() };
     adapt::apply_options(&options, &mut spec);
     let mut request = RunRequest::new(options);
     request.retried_run_id = Some(retries.client.run.clone());

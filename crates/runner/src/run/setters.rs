@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use multibeam_probe::Mode as ProbeMode;
+use multibeam_model::run::ProbeMode;
 use multibeam_runfile::{HumanDuration, Mode};
 use multibeam_runs::report_dir::ReportDir;
-use multibeam_runs::request::options::{JournalAccess, PodOverrides, StoredProbeMode};
+use multibeam_runs::request::options::{JournalAccess, PodOverrides};
 use multibeam_support::error::Error;
 use serde_json::{Map, Value};
 
@@ -37,7 +37,7 @@ impl Run {
     /// Sets the mode of the probe, which starts a few pods to check each cluster's health. By default, a run of
     /// Kubernetes' suite warns about the probe's findings.
     pub fn probe(mut self, probe: Option<ProbeMode>) -> Self {
-        self.options.probe = probe.map(StoredProbeMode);
+        self.options.probe = probe;
         self
     }
 

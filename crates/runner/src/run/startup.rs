@@ -18,9 +18,9 @@ use super::control::Control;
 use super::given_flags::GivenFlags;
 use crate::addons::shards::Sharding;
 use crate::engine::locked_run::LockedRun;
-use crate::setup::run_file::generated::target_name_for_binary;
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::setup::suites::selection::Selection;
+use crate::setup::suites::selection::targets::target_name_for_binary;
 
 /// The state of a starting run: the handle for stopping it, and the lock on its directory once the directory exists.
 #[derive(Debug, Default)]

@@ -5,6 +5,7 @@ use std::path::Path;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_images::{SuiteSource, repo_list_for_mirror};
 use multibeam_kubernetes::{Cluster, Finding, RunRequirements, Severity, diagnose};
+use multibeam_model::run::PodSpec;
 use multibeam_model::run::SuiteSpec;
 use multibeam_runs::certification::required_test_lists;
 use multibeam_support::error::Error;
@@ -16,7 +17,7 @@ use multibeam_worker::agent::TargetSetup;
 use tokio::sync::Mutex;
 
 use super::certifiable::certification_gaps;
-use crate::setup::run_file::spec::IMAGE_SUITE_PATH;
+
 use crate::setup::suites::images::{fetch_suite, needs_network_hint, suite_source};
 use crate::setup::suites::release_choice::choose_suite_release;
 use crate::setup::suites::releases::set_suite_paths;
@@ -57,7 +58,8 @@ impl TargetSetup for WorkerSetup {
         let list = &mut suite.images.repo_list;
         *list = list.take().or_else(|| self.mirror.as_deref().map(repo_list_for_mirror));
         // A worker in the conformance image has the suite already.
-        let is_missing = suite.binary == IMAGE_SUITE_PATH && !Path::new(IMAGE_SUITE_PATH).exists();
+        let is_missing =
+            suite.binary == PodSpec::default().suite && !Path::new(&suite.binary).exists();
         let Some(source) = self.source.as_ref().filter(|_| is_missing) else { return Ok(()) };
         let source = source.lock().await;
         let release =

@@ -265,7 +265,7 @@ async fn cluster_requirements(
     };
     let mut releases = target_releases(run).await;
     for suite in unfetched {
-        releases[suite.target] = Some(suite.release.clone());
+        releases[suite.target].clone_from(&suite.release);
     }
     let requirements = (0..).take(cluster_count).map(|index| RunRequirements {
         release: release_override

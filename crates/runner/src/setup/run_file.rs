@@ -3,9 +3,10 @@
 pub mod clusters;
 pub mod disk;
 pub mod findings;
-pub(crate) mod generated;
+
 pub(crate) mod kubeconfigs;
 pub mod load;
+pub(crate) mod name_lists;
 pub mod origin;
 mod paths;
 pub mod single_target;

@@ -1,11 +1,11 @@
 //! The options of a run: all user settings other than its suites and clusters.
 //!
 //! Each field's name determines its key in the run file and in `options.json` (in camelCase), and its flag (in
-//! kebab-case). So a new option needs no extra code for reading, saving, or resuming.
+//! kebab-case). So a new option needs no extra code for reading or resuming.
 
 use std::path::{Path, PathBuf};
 
-use multibeam_probe::Mode as ProbeMode;
+use multibeam_model::run::ProbeMode;
 use multibeam_runfile::{HumanDuration, Mode};
 use multibeam_shards::Shard;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -26,7 +26,7 @@ pub struct RunOptions {
     pub mode: Option<Mode>,
     pub seed: Option<i64>,
     pub skip_idle_waits: bool,
-    pub probe: Option<StoredProbeMode>,
+    pub probe: Option<ProbeMode>,
     /// Run the suite as `ginkgo` would, without adding flags.
     pub keep_arguments: bool,
     pub pods: Option<PodOverrides>,
@@ -44,18 +44,6 @@ pub struct RunOptions {
     /// The maximum number of failed specs to retry.
     pub confirm_specs: Option<u32>,
     pub confirm_timeout: Option<HumanDuration>,
-}
-
-/// The probe's mode, stored by its name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StoredProbeMode(#[serde(with = "ProbeModeDef")] pub ProbeMode);
-
-#[derive(Serialize, Deserialize)]
-#[serde(remote = "ProbeMode", rename_all = "lowercase")]
-enum ProbeModeDef {
-    Off,
-    Warn,
-    Require,
 }
 
 /// Settings of worker pods that take precedence over the run file.
@@ -110,14 +98,6 @@ impl RunOptions {
             *path = directory.join(&path).components().collect();
         }
         self
-    }
-
-    /// Formats the options as lines of a run file. The mode and the seed are omitted, because they are written together
-    /// with the spec filters.
-    pub fn to_run_file_lines(&self) -> Result<String, Error> {
-        let entries = Self { mode: None, seed: None, ..self.clone() }.entries()?;
-        // The values are printed as JSON, which is valid YAML.
-        Ok(entries.iter().map(|(key, value)| format!("{key}: {value}\n")).collect())
     }
 
     /// The flags of the options that differ from the `original` ones, and that a resume cannot change.

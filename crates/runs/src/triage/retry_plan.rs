@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use multibeam_ginkgo::argv::FLAKE_ATTEMPTS_FLAGS;
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::disposition::SpecDisposition;
@@ -17,6 +18,7 @@ use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::RunResults;
 use multibeam_run_format::triage::{FailedRound, KnownFailureSpec, PassFailTally};
 use multibeam_run_format::{RunJson, TargetJson};
+use multibeam_runfile::{DEFAULT_MAX_RETRIED_SPECS, DEFAULT_RETRY_TIME_LIMIT};
 use multibeam_support::error::Error;
 use multibeam_support::notice::Notices;
 use multibeam_text::{count, join_with_and};
@@ -25,7 +27,6 @@ use crate::request::options::RunOptions;
 use crate::triage::first_run::{FirstRun, UnfinishedReason, focus_on_specs};
 use crate::triage::repeat::{RoundResult, failure_outside_specs, round_results};
 use crate::triage::target_report::TargetSpecReport;
-use crate::triage::{DEFAULT_MAX_RETRIED_SPECS, DEFAULT_RETRY_TIME_LIMIT};
 
 /// How often a spec is retried on the cluster where it failed.
 const RETRIES_PER_SPEC: usize = 3;
@@ -101,7 +102,7 @@ impl RetryPlan {
         Ok(Self {
             failed_specs,
             retry_targets,
-            timeout: options.confirm_timeout.map_or(DEFAULT_RETRY_TIME_LIMIT, |limit| limit.0),
+            timeout: options.confirm_timeout.unwrap_or(DEFAULT_RETRY_TIME_LIMIT).0,
         })
     }
 
@@ -233,10 +234,7 @@ fn collect_failed_specs(
                 .map(|spec_index| list.specs()[spec_index].text());
             focus_on_specs(&mut retry_target.suite, &target_report.suite.suite_description, texts)?;
             retry_target.suite.flake_attempts = 1;
-            take_flag_values(
-                &mut retry_target.suite.args,
-                &["ginkgo.flake-attempts", "ginkgo.flakeAttempts"],
-            );
+            take_flag_values(&mut retry_target.suite.args, &FLAKE_ATTEMPTS_FLAGS);
             let retry_target =
                 Some(retry_target).filter(|retry_target| !retry_target.suite.focus.is_empty());
             let reason = if retry_target.is_some() {

@@ -8,6 +8,7 @@ use multibeam_kubernetes::ClusterAccess;
 use multibeam_kubernetes::kubeconfig::for_pod::kubeconfig_for_pod;
 use multibeam_model::run::{ClusterSpec, PodSpec};
 use multibeam_model::secrets::ENCRYPTED_PREFIX;
+use multibeam_runfile::Patch;
 use multibeam_runfile::{DEFAULT_RUN_NAME, Mode};
 use multibeam_runner::run_file::clusters::connection_settings;
 use multibeam_runner::run_file::disk::PathChecks;
@@ -114,6 +115,15 @@ impl Plan {
         }
         // Discard the file's warnings, because `check_for_services` has already shown them.
         let parsed_file = load_source(source, None, PathChecks::NOTHING, &Notices::default())?;
+        if options.schedule.is_some() && parsed_file.has_name_lists() {
+            return Err(Error::input(format!(
+                "scheduled runs cannot read the lists of names in {}",
+                run_file.display()
+            ))
+            .hint(
+                "use suite.spec and suite.skip, or leave out --schedule and submit the run from CI",
+            ));
+        }
         reject_unfiltered_targets(&parsed_file, false, notices).await?;
         let workers = plan_workers(&parsed_file, notices)?;
         let registry = registry(&parsed_file)?;
@@ -281,7 +291,7 @@ fn warn_of_custom_suites(run_file: &LoadedRunFile, notices: &Notices) {
 /// Reads the file of known failures that a run file names with the key `notes`. The CronJob needs a copy of that file.
 fn read_known_failures(file: &Path, run_file_content: &[u8]) -> Result<Option<String>, Error> {
     let settings =
-        multibeam_runfile::read_for_services("", run_file_content, None).top_level_scalars;
+        multibeam_runfile::read("", run_file_content, None, &Patch::default()).top_level_scalars;
     let notes_path =
         settings.iter().find(|(key, ..)| key == "notes").and_then(|(_, path, _)| path.as_str());
     notes_path.map(|path| read_text(&file.with_file_name("").join(path))).transpose()

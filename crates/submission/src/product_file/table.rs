@@ -133,7 +133,8 @@ const fn keys(enforce_required: bool) -> [Field; FIELDS.len()] {
             FieldKind::Text(rule) => Ty::Ruled(rule),
             FieldKind::ProductType => Ty::Choice(&PRODUCT_TYPES),
         };
-        keys[index] = Field { key: name, ty, required: is_required && enforce_required, doc };
+        keys[index] =
+            Field { default: None, key: name, ty, required: is_required && enforce_required, doc };
         index += 1;
     }
     keys

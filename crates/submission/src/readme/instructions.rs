@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
+use multibeam_model::run::stored::is_worker_variable;
 use multibeam_model::secrets::REDACTED;
-use multibeam_model::worker_options::is_worker_variable;
 use multibeam_run_format::run_json::SuiteJson;
 use multibeam_text::markdown::{code, code_block};
 use multibeam_text::release::Tag;

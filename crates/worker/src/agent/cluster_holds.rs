@@ -11,7 +11,6 @@ use multibeam_kubernetes::{
     Baseline, Cluster, LockMember, LockSettings, LockWaitPolicy, RunLock, sweep,
 };
 use multibeam_model::link::Prepare;
-use multibeam_model::worker_options::runs_as_ginkgo;
 use multibeam_model::{ProcessId, ProcessNumber, RunId, SessionId};
 use multibeam_text::with_hint;
 
@@ -68,7 +67,7 @@ impl ClusterHolds {
     ) -> Result<Option<Vec<String>>, ClusterOperationError> {
         let run = &order.run;
         let cleanup = order.limits.cleanup;
-        let may_share = runs_as_ginkgo(&order.suite);
+        let may_share = order.suite.worker.runs_as_ginkgo;
         let mut held = self.held.lock().await;
         if held.contains_key(run) {
             return Ok(None);

@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use multibeam_ginkgo::argv::given::{last_flag_value, parse_go_duration};
 use multibeam_kubernetes::doctor::{StartupWaitResult, UserWaitFlags, wait_for_cluster_startup};
 use multibeam_model::run::SuiteSpec;
-use multibeam_model::worker_options::runs_as_ginkgo;
 use multibeam_model::{ProcessId, SessionId};
 use tokio::sync::OnceCell;
 
@@ -56,7 +55,7 @@ pub fn user_node_flags(suite: &SuiteSpec) -> UserWaitFlags {
 pub(super) async fn wait_for_node_flags(job: Option<ProbeJob>) -> Vec<String> {
     // A suite that does not report its version may not support the flags.
     let supports_flags = |job: &ProbeJob| {
-        job.target.catalog.suite_version.is_some() && !runs_as_ginkgo(&job.target.suite)
+        job.target.catalog.suite_version.is_some() && !job.target.suite.worker.runs_as_ginkgo
     };
     let Some(ProbeJob { target, cluster, notices, process, .. }) = job.filter(supports_flags)
     else {

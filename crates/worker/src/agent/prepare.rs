@@ -1,5 +1,4 @@
-//! Prepares a worker to test a target (a suite and the cluster configuration under test): discovers the suite's specs,
-//! and identifies the cluster.
+//! Prepares a worker to test a target: discovers the suite's specs, and identifies the cluster.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -12,17 +11,18 @@ use multibeam_kubernetes::kubeconfig::secrets_of_current_context;
 use multibeam_model::link::{DiscoverySummary, Prepare, PrepareError};
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::secrets::{INHERITED_SECRETS, Redactor};
-use multibeam_model::worker_options::is_worker_variable;
+
 use multibeam_text::HintedText;
 use sha2::{Digest, Sha256};
 
 use super::TargetSetup;
 use super::cluster::ClusterConnection;
-use super::host::{loader_error, suite_working_dir};
+use super::host::suite_working_dir;
+use super::selection::{Caller, discover_named};
 use super::target::{PreparedTarget, build_suite_map, ginkgo_options};
 use crate::discover::{
     BinaryTraits, DEFAULT_TIMEOUT, DiscoverError, DiscoverOptions, Discovery, check_executable,
-    discover, discover_or_reuse, share_with_workers,
+    discover,
 };
 use crate::suite::process::GuardProgram;
 use crate::suite::secrets::SecretTracker;
@@ -93,29 +93,12 @@ pub async fn discover_suite(
     certified: bool,
 ) -> Result<Discovery, UnusableSuite> {
     let options = discovery_options(suite, binary, cache, seed, certified);
-    let discovery = discover(guard, &options).await.map_err(|error| UnusableSuite {
-        message: explain_discovery_error(suite, &options, &error),
-        selects_nothing: matches!(error, DiscoverError::NothingSelected { .. }),
-    })?;
-    share_with_workers(&discovery);
+    let (discovery, _) = discover_named(guard, suite, &options, Caller::Client).await?;
     Ok(discovery)
 }
 
-/// Formats a discovery error for the user.
-fn explain_discovery_error(
-    suite: &SuiteSpec,
-    options: &DiscoverOptions,
-    error: &DiscoverError,
-) -> HintedText {
-    let HintedText { text, hint } =
-        loader_error(suite, &options.suite).unwrap_or_else(|| HintedText::of(error));
-    let redactor = suite_redactor(suite);
-    let redact = |text: String| redactor.redact(&text).into_owned();
-    HintedText { text: redact(text), hint: hint.map(redact) }
-}
-
 /// A redactor for the secrets in a suite's settings, in its environment, and in its registry logins.
-fn suite_redactor(suite: &SuiteSpec) -> Redactor {
+pub(super) fn suite_redactor(suite: &SuiteSpec) -> Redactor {
     // The suite reports a file that cannot be read.
     let logins = suite.images.docker_config.as_ref().and_then(|path| {
         let json =
@@ -147,12 +130,7 @@ fn discovery_options(
         suite: binary.to_owned(),
         options: ginkgo_options(suite),
         seed,
-        env: suite
-            .env
-            .iter()
-            .filter(|(name, _)| !is_worker_variable(name))
-            .map(|(k, v)| (k.into(), OsString::from(v)))
-            .collect(),
+        env: suite.env.iter().map(|(k, v)| (k.into(), OsString::from(v))).collect(),
         directory: suite_working_dir(suite, binary),
         cache: cache.to_owned(),
         timeout: DEFAULT_TIMEOUT,
@@ -179,11 +157,9 @@ async fn build_target(
     let Prepare { seed, certified, .. } = order;
     let binary = tools.suite.as_deref();
     let request = discovery_options(suite, binary, &tools.cache, *seed, *certified);
-    let discovery = discover_or_reuse(&tools.guard, &request, true).await;
-    let discovery = discovery.map_err(|error| PrepareError {
-        input: true,
-        message: explain_discovery_error(suite, &request, &error).to_string(),
-    })?;
+    let (discovery, options) = discover_named(&tools.guard, suite, &request, Caller::Worker)
+        .await
+        .map_err(|error| PrepareError { input: true, message: error.message.to_string() })?;
     let io_error = |action: &str, error: std::io::Error| PrepareError {
         input: false,
         message: format!("cannot {action}: {error}"),
@@ -213,7 +189,7 @@ async fn build_target(
         binary: discovery.suite,
         directory: request.directory,
         suite: suite.clone(),
-        options: ginkgo_options(suite),
+        options,
         catalog_digest: catalog_digest(
             &discovery.catalog,
             ginkgo_options(&order.suite).identifying_args(*seed),

@@ -29,7 +29,8 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use multibeam_evidence::cause::ProbeScope;
-use multibeam_probe::{Mode, spec_needs_network};
+use multibeam_model::run::ProbeMode;
+use multibeam_probe::spec_needs_network;
 use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -108,15 +109,15 @@ impl ProbeScheduler {
     /// Starts nothing yet. `job` is `None` if there is no cluster.
     pub(super) fn new(job: Option<ProbeJob>, deferred: Option<DeferredProbe>) -> Self {
         let is_enabled = |job: &ProbeJob| match job.mode() {
-            Mode::Off => false,
-            Mode::Warn => job.target.catalog.is_kubernetes(),
+            ProbeMode::Off => false,
+            ProbeMode::Warn => job.target.catalog.is_kubernetes(),
             // Try with any suite. The probe's pods need the agnhost image, and the user is warned if the suite does not
             // list it.
-            Mode::Require => true,
+            ProbeMode::Require => true,
         };
         let job = job.filter(is_enabled).map(Arc::new);
         let may_defer =
-            job.as_ref().is_some_and(|job| job.mode() == Mode::Warn && !is_long_run(job));
+            job.as_ref().is_some_and(|job| job.mode() == ProbeMode::Warn && !is_long_run(job));
         Self { job, deferred: if may_defer { deferred } else { None }, ..Self::default() }
     }
 
@@ -139,7 +140,7 @@ impl ProbeScheduler {
             }
             return;
         }
-        self.control.send_modify(|control| control.is_exclusive = job.mode() == Mode::Require);
+        self.control.send_modify(|control| control.is_exclusive = job.mode() == ProbeMode::Require);
         if !self.start(job, ProbeTrigger::AtStart) {
             self.control.send_modify(|control| control.is_exclusive = false);
         }
@@ -228,7 +229,7 @@ impl ProbeScheduler {
         let Some(in_progress) = history.record_start_if_due(trigger, Instant::now()) else {
             return false;
         };
-        self.is_required = trigger == ProbeTrigger::AtStart && job.mode() == Mode::Require;
+        self.is_required = trigger == ProbeTrigger::AtStart && job.mode() == ProbeMode::Require;
         let job = Arc::clone(&job);
         let control = self.control.clone();
         // A small cluster has capacity for only one probe, so a probe after the specs first waits for the earlier

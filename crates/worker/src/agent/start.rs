@@ -12,7 +12,7 @@ use multibeam_ginkgo::protocol::MessageError;
 use multibeam_kubernetes::SuiteMark;
 use multibeam_kubernetes::host::{EMPTY_KUBERC, is_user_preference_var};
 use multibeam_model::link::{StartProcess, WorkerMessage};
-use multibeam_model::worker_options::is_worker_variable;
+
 use multibeam_model::{GroupId, ProcessId, RunId};
 use multibeam_rt::tasks::TaskGroup;
 use tokio::sync::{mpsc, watch};
@@ -156,7 +156,7 @@ pub(super) async fn start_suite_process(
         let kuberc = if is_kuberc_off { "off".into() } else { write("kuberc", EMPTY_KUBERC)? };
         launch = launch.env("KUBERC", kuberc);
     }
-    for (name, value) in target.suite.env.iter().filter(|(name, _)| !is_worker_variable(name)) {
+    for (name, value) in &target.suite.env {
         launch = launch.env(name, value);
     }
     let user_godebug =

@@ -1,5 +1,5 @@
-//! A worker's state for one target (a configuration under test): the suite, its list of specs, and the results of the
-//! probes that check the cluster's health.
+//! A worker's state for one target: the suite, its list of specs, and the results of the probes that check the
+//! cluster's health.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -14,7 +14,6 @@ use multibeam_ginkgo::argv::given::{REPORT_FLAGS, take_flag_values, take_switch}
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::GroupId;
 use multibeam_model::run::{Limits, SuiteSpec};
-use multibeam_model::worker_options::runs_as_ginkgo;
 use multibeam_probe::needs::{Checkup, NEEDS, Need, UnmetNeed};
 use multibeam_probe::suspicion::{Suspicions, describe_spec_blocker};
 
@@ -90,7 +89,7 @@ pub(super) struct PreparedTarget {
 impl PreparedTarget {
     /// Whether specs with the tag `[Disruptive]` have the cluster to themselves.
     pub(super) fn isolates_disruptive(&self) -> bool {
-        self.catalog.is_kubernetes() && !runs_as_ginkgo(&self.suite)
+        self.catalog.is_kubernetes() && !self.suite.worker.runs_as_ginkgo
     }
 
     /// How long a spec may take; `None` if it has no limit.

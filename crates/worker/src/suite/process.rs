@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use multibeam_kubernetes::host::Executable;
+use multibeam_model::run::DEFAULT_SPOOL_LIMIT;
 use thiserror::Error;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
@@ -19,9 +20,6 @@ use crate::spool::{self, OutputLoss};
 /// How many orders may be queued for a guard. The queue fills only if the guard stops reading. In that case the guard
 /// also misses the renewals of its lease, the deadline at which it kills the suite.
 const ORDER_QUEUE_CAPACITY: usize = 64;
-
-/// The default for [`Launch::spool_limit`]: the first 64 MiB of a suite's output are kept, in addition to its tail.
-pub const DEFAULT_SPOOL_LIMIT: u64 = 64 << 20;
 
 /// How to start a guard.
 #[derive(Debug, Clone)]

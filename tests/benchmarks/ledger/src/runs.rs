@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use multibeam_model::command::{Change, Command, Decision, Reply, Report};
 use multibeam_model::record::RunRecord;
-use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
+use multibeam_model::run::{ClusterSpec, Limits, RunSpec, SuiteSpec, TargetSpec};
 use multibeam_model::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, ProcessNumber, RunId, SessionId, SpecIndex,
     SpecState, TargetId, Timestamp, WorkerId,
@@ -169,8 +169,7 @@ pub(crate) fn run_spec(clusters: Vec<String>, processes: u32) -> RunSpec {
         skip: Vec::new(),
         label_filter: None,
         timeout: Duration::from_secs(24 * 60 * 60),
-        flake_attempts: 1,
-        images: ImageSource::default(),
+        ..SuiteSpec::default()
     };
     let cluster_indexes = (0..).zip(&clusters).map(|(index, _)| index).collect();
     let cluster =
@@ -196,6 +195,7 @@ pub(crate) fn run_spec(clusters: Vec<String>, processes: u32) -> RunSpec {
         matrix_junit: false,
         disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         known_failures: Vec::new(),
+        has_checked_filters: false,
         pods: None,
     }
 }

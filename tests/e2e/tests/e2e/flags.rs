@@ -70,6 +70,49 @@ fn slow_clusters_of_one_version_share_the_conformance_suite_of_its_release() {
 }
 
 #[test]
+fn a_run_file_without_a_suite_follows_the_release_of_its_clusters() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    let [mut a, b] = ["a", "b"].map(|name| with_named_kubeconfig(lab.cluster(name)));
+    // An image layout without images: each error names the release that was looked for.
+    std::fs::create_dir(scratch.path().join("layout")).unwrap();
+    scratch.write("layout/oci-layout", r#"{"imageLayoutVersion": "1.0.0"}"#);
+    scratch.write("layout/index.json", r#"{"schemaVersion": 2, "manifests": []}"#);
+    let stderr = |clusters: &[&Cluster<'_>], line: &str, status: i32| {
+        let args: Vec<&str> = line.split(' ').collect();
+        Program::start(multibeam(&scratch, clusters, &args)).wait().expect(status).stderr
+    };
+    stderr(
+        &[&a, &b],
+        "check --file-only --mode quick --name t --registry ./layout --save run.yaml",
+        0,
+    );
+    stderr(&[&a], "check --file-only --mode quick --suite v1.35.1 --save pinned.yaml", 0);
+    let read = |name: &str| std::fs::read_to_string(scratch.path().join(name)).unwrap();
+    assert!(
+        !read("run.yaml").contains("release") && read("pinned.yaml").contains("release: v1.35.1")
+    );
+
+    let upgrade = |cluster: &Cluster<'_>, version: &str| {
+        cluster.server.objects(|objects| objects.git_version = version.to_owned())
+    };
+    upgrade(&a, "v1.37.2+k3s1");
+    assert!(stderr(&[], "run -f run.yaml", 3).contains("expected one release in the target t"));
+    upgrade(&b, "v1.37.1");
+    for command in ["run", "plan", "list"] {
+        let stderr = stderr(&[], &format!("{command} -f run.yaml"), 3);
+        assert!(stderr.contains("no image conformance:v1.37.1"), "{stderr}");
+    }
+    create_fake_registry(&scratch);
+    upgrade(&a, "v1.36.2");
+    upgrade(&b, "v1.36.2");
+    stderr(&[], "run -f run.yaml --registry official", 0);
+
+    a.die();
+    stderr(&[], "check -f run.yaml", 0);
+    assert!(stderr(&[], "list -f run.yaml", 4).contains("add --suite, or suite.release"));
+}
+
+#[test]
 fn a_custom_suite_needs_no_cluster() {
     let scratch = Scratch::new();
     let args = ["run", "--plain", "--processes", "2", "--focus", "works [1-4]", "--suite"];

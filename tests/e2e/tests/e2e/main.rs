@@ -45,6 +45,7 @@ mod large_selections;
 mod library;
 mod logins;
 mod managed;
+mod names;
 mod nightly_runs;
 mod one_story;
 mod other_people;

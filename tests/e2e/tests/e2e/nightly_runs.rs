@@ -84,7 +84,11 @@ fn slow_a_skip_filter_fails_the_gate_but_a_focused_rerun_does_not() {
         &printed,
         &["not excluded by --skip", "note: the skip `no such spec` matches no spec"],
     );
-    assert_eq!(printed.matches("matches no spec").count(), 1, "{printed}");
+    assert_eq!(
+        printed.matches("matches no spec").count(),
+        2,
+        "at the start and the end: {printed}"
+    );
     assert_has(
         &suite.output(GATE, 1),
         &["18 specs have stopped running", "filtered out: skip nodes"],

@@ -105,6 +105,7 @@ pub(crate) fn submissions() -> Vec<Vec<u8>> {
         matrix_junit: true,
         disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         known_failures: Vec::new(),
+        has_checked_filters: false,
         pods: None,
     };
     let spec_json = Bytes::from(serde_json::to_vec(&spec).expect("it has string keys only"));

@@ -113,8 +113,11 @@ pub(crate) fn write(
 /// Writes the targets of a run file as a one-line JSON array, for use in a GitHub Actions matrix.
 pub(crate) fn write_matrix(out: &mut impl Write, file: &LoadedRunFile) -> io::Result<()> {
     let matrix_entries = file.run.targets.iter().enumerate().map(|(index, target)| {
-        let release =
-            file.releases.iter().find(|entry| entry.target == index).map(|entry| &entry.release);
+        let release = file
+            .releases
+            .iter()
+            .find(|entry| entry.target == index)
+            .and_then(|entry| entry.release.as_ref());
         serde_json::json!({"name": target.name, "labels": target.labels, "release": release})
     });
     serde_json::to_writer(&mut *out, &matrix_entries.collect::<Vec<_>>())?;

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec};
+use multibeam_model::run::{ClusterSpec, Limits, RunSpec};
 use serde_json::{Value, json};
 
 use super::*;
@@ -65,8 +65,7 @@ fn run() -> RunSpec {
         skip: Vec::new(),
         label_filter: None,
         timeout: Duration::from_secs(60),
-        flake_attempts: 1,
-        images: ImageSource::default(),
+        ..SuiteSpec::default()
     };
     let target = |name: &str, cni: &str, clusters: &[u32]| TargetSpec {
         name: name.to_owned(),
@@ -96,6 +95,7 @@ fn run() -> RunSpec {
         matrix_junit: false,
         disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         known_failures: Vec::new(),
+        has_checked_filters: false,
         pods: None,
     }
 }

@@ -10,6 +10,7 @@ use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_model::secrets::{Redactor, is_secret};
 use multibeam_run_format::layout::RunDirectory;
 use multibeam_run_format::plugins::ResultFormat;
+use multibeam_runfile::DEFAULT_PLUGIN_TIMEOUT;
 use multibeam_runs::plugin_records::plugin_plan_path;
 use multibeam_runs::request::kubeconfigs::NewKubeconfigs;
 use multibeam_runs::secrets::{decrypt_text, encrypt_text};
@@ -23,9 +24,6 @@ use crate::setup::run_file::load::LoadedRunFile;
 
 const PLAN_FORMAT: u32 = 1;
 const MAX_PLAN_BYTES: usize = 256 << 20;
-
-/// How long a plugin may take by default, as in Sonobuoy.
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
 
 const MAX_PLUGINS: usize = 100;
 
@@ -159,7 +157,7 @@ impl PluginPlan {
                 let sidecar_image = entry.and_then(|entry| entry.sidecar_image.clone());
                 PlannedPlugin {
                     definition,
-                    timeout: options.timeout.or(timeout).unwrap_or(DEFAULT_TIMEOUT),
+                    timeout: options.timeout.or(timeout).unwrap_or(DEFAULT_PLUGIN_TIMEOUT.0),
                     namespace: entry.and_then(|entry| entry.namespace.clone()),
                     sidecar_image: options.sidecar_image.clone().or(sidecar_image),
                 }

@@ -11,7 +11,7 @@ use multibeam_durations::{History, file};
 use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::run::RunSpec;
-use multibeam_model::worker_options::is_worker_variable;
+
 use multibeam_model::{TargetId, Timestamp};
 use multibeam_reader::checksums::COMMAND_JOB_FILE;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
@@ -196,7 +196,7 @@ pub(crate) fn env_digests(spec: &RunSpec) -> BTreeMap<String, String> {
         let mut suite = target.suite.clone();
         suite.replace_secrets(|_, _| String::new());
         let mut digest = Sha256::new();
-        for (name, value) in suite.env.iter().filter(|(name, _)| !is_worker_variable(name)) {
+        for (name, value) in &suite.env {
             let file = if value.starts_with('/') { value.rsplit('/').next() } else { None };
             digest.update(format!("{name}={}\0", file.unwrap_or(value)));
         }

@@ -42,8 +42,10 @@ impl PathChecks {
             | MentionedResource::DockerConfig { .. } => self.suites,
             MentionedResource::Kubeconfig { .. } => self.kubeconfigs,
             MentionedResource::Results { .. } => self.results,
-            // A release's suite is fetched later.
-            MentionedResource::Release { .. } => false,
+            // These are fetched or read later.
+            MentionedResource::Release { .. }
+            | MentionedResource::SuiteOfClusters { .. }
+            | MentionedResource::NameList { .. } => false,
         }
     }
 }
@@ -88,7 +90,9 @@ fn check_mention<'a>(
         MentionedResource::Results { path } => {
             check_results(&resolve_path(directory, path)).map_err(with_code(Code::BadValue))
         }
-        MentionedResource::Release { .. } => Ok(()),
+        MentionedResource::Release { .. }
+        | MentionedResource::SuiteOfClusters { .. }
+        | MentionedResource::NameList { .. } => Ok(()),
         MentionedResource::Kubeconfig { cluster, path, context } => {
             let context_position = context_position.as_ref().unwrap_or(position);
             let path = resolve_path(directory, path);
@@ -216,7 +220,7 @@ users:
              targets:\n- name: t\n  clusters:\n{}",
             clusters.replace("- ", "  - ")
         );
-        let file = multibeam_runfile::read("run.yaml", text.as_bytes(), None);
+        let file = multibeam_runfile::read("run.yaml", text.as_bytes(), None, &Default::default());
         assert!(file.run.is_some(), "{}", file.found);
         let findings = check_paths(&file.mentions, scratch.path(), path_checks).into_iter();
         let directory = scratch.path().to_string_lossy().into_owned();

@@ -14,15 +14,7 @@ pub fn require_valid<T>(
     diagnostics: Diagnostics,
     notices: &Notices,
 ) -> Result<T, Error> {
-    require_valid_with_findings(content, diagnostics.into(), notices)
-}
-
-/// Like [`require_valid`], but takes [`Findings`], which can also hold diagnostics without a position in a file.
-pub(crate) fn require_valid_with_findings<T>(
-    content: Option<T>,
-    findings: Findings,
-    notices: &Notices,
-) -> Result<T, Error> {
+    let findings = Findings::from(diagnostics);
     let Some(content) = content else { return Err(findings.into()) };
     notices.send(Notice::Findings(&findings));
     Ok(content)
@@ -47,7 +39,13 @@ mod tests {
 
     #[test]
     fn a_diagnostic_has_the_hint_of_its_text_whatever_the_text_says() {
-        let position = SourcePosition { line: 3, column: 5, length: 1, source: "    x".to_owned() };
+        let position = SourcePosition {
+            line: 3,
+            column: 5,
+            length: 1,
+            source: "    x".to_owned(),
+            flag: None,
+        };
         let text = HintedText::new("it said (hint: a)\none\n\ttwo", "chmod +x it");
         let diagnostic = diagnostic_from_text(&position, Severity::Error, Code::BadSuite, &text);
         assert_eq!(diagnostic.message, "it said (hint: a)");

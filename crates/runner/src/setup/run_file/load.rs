@@ -8,8 +8,8 @@ use multibeam_run_format::context::SkipWithReason;
 use multibeam_run_format::expected::RunFileOutline;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
 use multibeam_runfile::{
-    Code, Coverage, Diagnostics, MentionedResource, Mode, PluginList, ResourceMention, RunFile,
-    RunFileAnalysis, Severity,
+    Code, Coverage, Diagnostic, Diagnostics, MentionedResource, Mode, Patch, PluginList,
+    ResourceMention, RunFile, RunFileAnalysis, Severity, Target,
 };
 use multibeam_runs::request::options::RunOptions;
 use multibeam_support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -20,7 +20,7 @@ use multibeam_support::notice::Notices;
 use super::disk;
 use super::disk::PathChecks;
 use super::findings::require_valid;
-use super::generated::{RunFromFlags, SuiteChoice};
+use super::name_lists::{ListKind, NameList};
 use super::paths::resolve_path;
 use super::single_target::SingleTarget;
 use super::spec::run_spec;
@@ -48,11 +48,13 @@ pub struct LoadedRunFile {
     /// The names of all targets in the file, including those that `--target` excludes.
     pub(crate) all_targets: BTreeSet<String>,
     pub(crate) has_release_or_registry: bool,
+    /// The files with names of specs that have not been read yet.
+    pub(crate) name_lists: Vec<NameList>,
     /// The skip patterns for which the file gives a reason, by target name.
     pub(crate) skip_reasons: BTreeMap<String, Vec<SkipWithReason>>,
     /// The names of the targets whose suites were fetched from Kubernetes' own registry.
     pub(crate) official_suite_targets: BTreeSet<String>,
-    /// The flags that select the specs, if the file was generated from flags.
+    /// The flags that select the specs.
     pub(crate) filter_flags: Vec<String>,
 }
 
@@ -61,8 +63,8 @@ pub struct LoadedRunFile {
 pub struct TargetRelease {
     /// The index of the target.
     pub target: usize,
-    /// The release, such as `v1.36.2`.
-    pub release: String,
+    /// The release, such as `v1.36.2`; `None` until the target's clusters have been asked for theirs.
+    pub release: Option<String>,
     /// The registry or absolute path with the conformance image; `None` for the official registry.
     pub registry: Option<String>,
 }
@@ -122,84 +124,31 @@ pub fn load_source(
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
-    let (run_file, diagnostics) = validate_run_file(source, mode, path_checks);
-    require_valid(run_file, diagnostics, notices)
+    load_patched(source, &Patch::default(), None, mode, path_checks, notices)
 }
 
-/// Like [`load_run_file`], with the suite and the registry that `flags` name, and with `single_target` only that one.
-pub(crate) fn load_with_replacements(
+/// Like [`load_source`], with the changes of `patch`, and with `single_target` only that one.
+pub(crate) fn load_patched(
     source: SourceFile,
+    patch: &Patch,
     single_target: Option<&SingleTarget>,
-    flags: &RunFromFlags,
     mode: Option<Mode>,
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
     let SourceFile { name, bytes, directory } = source;
-    let needs = if flags.suite.is_some() { PathChecks::NOTHING } else { path_checks };
-    let mut contents = parse_contents(&name, &bytes, mode, needs);
+    let mut contents = multibeam_runfile::read(&name, &bytes, mode, patch);
     let all_targets = contents.run.iter().flat_map(target_names).collect();
-    single_target.map(|target| target.retain_only_target(&mut contents)).transpose()?;
-    replace_suite(&mut contents, flags);
+    if let Some(target) = single_target {
+        target.retain_only_target(&mut contents)?;
+    }
     let (run_file, diagnostics) = validate_contents(contents, name, &directory, path_checks);
-    Ok(LoadedRunFile { all_targets, ..require_valid(run_file, diagnostics, notices)? })
-}
-
-/// Applies `--suite` and `--registry` before paths are checked, because the suite that is replaced need not exist.
-fn replace_suite(contents: &mut RunFileAnalysis, flags: &RunFromFlags) {
-    let Some(RunFile { targets, images, .. }) = &mut contents.run else { return };
-    for suite in targets.iter_mut().map(|target| &mut target.suite) {
-        if let Some(choice) = flags.suite.clone() {
-            (suite.binary, suite.release, suite.sha256) = match choice {
-                SuiteChoice::Binary(path) => (path, None, None),
-                SuiteChoice::Release(release) => (String::new(), Some(release), None),
-            };
-        }
-        if flags.registry.is_some() {
-            suite.registry = flags.registry.clone().filter(|_| flags.is_registry_local);
-        }
-    }
-    images.mirror =
-        flags.registry.clone().filter(|_| !flags.is_registry_local).or(images.mirror.take());
-    if flags.suite.is_some() {
-        use MentionedResource::{Binary, Digest, Release};
-        contents.plugins.is_alone = false;
-        contents.mentions.retain(|mention| {
-            !matches!(mention.what, Binary { .. } | Release { .. } | Digest { .. })
-        });
-    }
+    let run_file = require_valid(run_file, diagnostics, notices)?;
+    Ok(LoadedRunFile { all_targets, filter_flags: patch.filter_flags(), ..run_file })
 }
 
 fn target_names(file: &RunFile) -> BTreeSet<String> {
     file.targets.iter().map(|target| target.name.clone()).collect()
-}
-
-/// Checks a run file. Returns the loaded file if it is valid, and all diagnostics.
-pub fn validate_run_file(
-    source: SourceFile,
-    mode: Option<Mode>,
-    path_checks: PathChecks,
-) -> (Option<LoadedRunFile>, Diagnostics) {
-    let SourceFile { name, bytes, directory } = source;
-    validate_contents(
-        parse_contents(&name, &bytes, mode, path_checks),
-        name,
-        &directory,
-        path_checks,
-    )
-}
-
-fn parse_contents(
-    name: &str,
-    bytes: &[u8],
-    mode: Option<Mode>,
-    path_checks: PathChecks,
-) -> RunFileAnalysis {
-    if path_checks.suites || path_checks.kubeconfigs {
-        multibeam_runfile::read(name, bytes, mode)
-    } else {
-        multibeam_runfile::read_for_services(name, bytes, mode)
-    }
 }
 
 /// Checks the option values and the paths of a parsed run file, and adds the resulting diagnostics to the parser's own
@@ -218,26 +167,32 @@ fn validate_contents(
     for entry in &mut plugins.entries {
         entry.path = resolve_path(directory, &entry.path).to_string_lossy().into_owned();
     }
+    // Services have their own suites and kubeconfigs.
+    let needs_suites = path_checks.suites || path_checks.kubeconfigs;
     // Pods have the suite in their image.
     let in_pods = run.as_ref().is_some_and(|file| file.pods.is_some());
     let path_checks = PathChecks { suites: path_checks.suites && !in_pods, ..path_checks };
-    // The run file parser checks only the types of option values.
-    let invalid_options =
-        scalars.iter().filter(|_| run.is_some()).filter_map(|(key, value, position)| {
-            let error = RunOptions::from_entries([(key.clone(), value.clone())]).err()?;
-            Some(position.finding(
-                Severity::Error,
-                Code::BadValue,
-                &format!("{key}: {error}"),
-                None,
-            ))
-        });
-    let diagnostics = found.merged_with(
-        invalid_options.chain(disk::check_paths(&mentions, directory, path_checks)).collect(),
-    );
+    let mut errors = disk::check_paths(&mentions, directory, path_checks);
+    if let Some(file) = &run {
+        // The run file parser checks only the types of option values.
+        for (key, value, position) in &scalars {
+            if let Err(error) = RunOptions::from_entries([(key.clone(), value.clone())]) {
+                let message = format!("{key}: {error}");
+                errors.push(position.finding(Severity::Error, Code::BadValue, &message, None));
+            }
+        }
+        if needs_suites && !in_pods && !plugins.is_alone {
+            errors.extend(targets_without_suite(file, &mentions));
+        }
+    }
+    let diagnostics = found.merged_with(errors);
     let options = RunOptions::from_entries(scalars.into_iter().map(|(key, value, _)| (key, value)));
-    let valid = run.filter(|_| !diagnostics.has_errors());
-    let run_file = valid.map(|file| LoadedRunFile {
+    let Some(file) = run else { return (None, diagnostics) };
+    if diagnostics.has_errors() {
+        return (None, diagnostics);
+    }
+    let run_file = LoadedRunFile {
+        name_lists: name_lists(&file, &mentions, directory),
         run: run_spec(&file, directory),
         releases: target_releases(&file, directory),
         has_release_or_registry: (file.targets.iter())
@@ -253,8 +208,56 @@ fn validate_contents(
         filter_flags: Vec::new(),
         options: options.unwrap_or_default().resolve_paths(directory),
         skip_reasons: skips.into_iter().map(|(target, skips)| (target, to_skips(skips))).collect(),
-    });
-    (run_file, diagnostics)
+    };
+    (Some(run_file), diagnostics)
+}
+
+/// Errors for the targets that name no suite, and cannot take that of their clusters' release.
+fn targets_without_suite(file: &RunFile, mentions: &[ResourceMention]) -> Vec<Diagnostic> {
+    let mut errors = Vec::new();
+    for ResourceMention { what, place, .. } in mentions {
+        let MentionedResource::SuiteOfClusters { target: name } = what else { continue };
+        let Some(target) = file.targets.iter().find(|target| target.name == *name) else {
+            continue;
+        };
+        let (message, hint) = if target.suite.sha256.is_some() {
+            (
+                "the target has suite.sha256, but no suite.binary",
+                "write the path of the test binary",
+            )
+        } else if target.clusters.iter().any(|cluster| cluster.kubeconfig.is_none()) {
+            (
+                "the target has no suite.binary, no suite.release, and no cluster to take the release from",
+                "add one of these keys, or give each of its clusters a kubeconfig",
+            )
+        } else {
+            continue;
+        };
+        errors.push(place.finding(Severity::Error, Code::MissingKey, message, Some(hint)));
+    }
+    errors
+}
+
+fn name_lists(file: &RunFile, mentions: &[ResourceMention], directory: &Path) -> Vec<NameList> {
+    let mut lists = Vec::new();
+    for (target, Target { suite, .. }) in file.targets.iter().enumerate() {
+        for (kind, paths) in
+            [(ListKind::Select, &suite.spec_list), (ListKind::Skip, &suite.skip_list)]
+        {
+            for path in paths {
+                let resource = MentionedResource::NameList { path: path.clone() };
+                let mention = mentions.iter().find(|mention| mention.what == resource);
+                let position = mention.map(|mention| mention.place.clone());
+                lists.push(NameList {
+                    target,
+                    path: resolve_path(directory, path),
+                    kind,
+                    position,
+                });
+            }
+        }
+    }
+    lists
 }
 
 fn resolve_coverage(file: &RunFile, directory: &Path) -> Option<Coverage> {
@@ -268,6 +271,9 @@ fn resolve_coverage(file: &RunFile, directory: &Path) -> Option<Coverage> {
 fn target_releases(file: &RunFile, directory: &Path) -> Vec<TargetRelease> {
     let targets = file.targets.iter().enumerate();
     let target_releases = targets.filter_map(|(index, target)| {
+        if !target.suite.binary.is_empty() {
+            return None;
+        }
         // A mirror also has the conformance image.
         let registry = target.suite.registry.as_ref().or(file.images.mirror.as_ref());
         let registry = registry.map(|text| {
@@ -275,7 +281,7 @@ fn target_releases(file: &RunFile, directory: &Path) -> Vec<TargetRelease> {
             let is_path = text.starts_with(['/', '.']) || path.exists();
             if is_path { path.to_string_lossy().into_owned() } else { text.clone() }
         });
-        Some(TargetRelease { target: index, release: target.suite.release.clone()?, registry })
+        Some(TargetRelease { target: index, release: target.suite.release.clone(), registry })
     });
     target_releases.collect()
 }

@@ -35,6 +35,7 @@ impl<'a> RunOrigin<'a> {
     pub(crate) fn suite_position(self, name: &str) -> Option<&'a SourcePosition> {
         self.find_position(|kind| match kind {
             MentionedResource::Binary { target, .. }
+            | MentionedResource::SuiteOfClusters { target }
             | MentionedResource::Release { target, .. } => target == name,
             _ => false,
         })
@@ -46,7 +47,7 @@ impl<'a> RunOrigin<'a> {
     ) -> Option<&'a SourcePosition> {
         let Self::RunFile(run_file) = self else { return None };
         let mention = run_file.mentioned_paths.iter().find(|mention| predicate(&mention.what));
-        mention.map(|mention| &mention.place)
+        mention.map(|mention| &mention.place).filter(|place| place.flag.is_none())
     }
 
     /// Fails unless `errors` is empty.
@@ -83,8 +84,8 @@ impl<'a> RunOrigin<'a> {
         code: Code,
         findings: impl IntoIterator<Item = Finding<'a>>,
     ) -> Findings {
-        let (mut with_position, mut without_position): (Vec<Diagnostic>, Vec<_>) =
-            Default::default();
+        let mut with_position: Vec<Diagnostic> = Vec::new();
+        let mut without_position = Vec::new();
         for (position, text) in findings {
             match position {
                 Some(position) => {

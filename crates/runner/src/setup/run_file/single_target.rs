@@ -4,7 +4,7 @@ use multibeam_runfile::{Cluster, MentionedResource, RunFile, RunFileAnalysis};
 use multibeam_support::error::Error;
 
 use super::clusters::{ClusterSelection, resolve_cluster_flags};
-use crate::setup::suites::selection::kubeconfig_path;
+use crate::setup::suites::selection::targets::kubeconfig_path;
 
 /// The target that a job runs.
 #[derive(Clone, Debug)]
@@ -32,7 +32,7 @@ impl SingleTarget {
         };
         let mut target = targets.swap_remove(index);
         for plugin in &mut contents.plugins.entries {
-            plugin.env = Vec::from_iter(plugin.env.get(index).cloned());
+            plugin.env = plugin.env.get(index).cloned().into_iter().collect();
         }
         let replaces_clusters =
             !self.clusters.kubeconfig.is_empty() || !self.clusters.context.is_empty();
@@ -49,6 +49,7 @@ impl SingleTarget {
         }
         contents.mentions.retain(|mention| match &mention.what {
             MentionedResource::Binary { target: name, .. }
+            | MentionedResource::SuiteOfClusters { target: name }
             | MentionedResource::Release { target: name, .. } => *name == target.name,
             MentionedResource::Digest { path, sha256 } => {
                 *path == target.suite.binary && Some(sha256) == target.suite.sha256.as_ref()
@@ -58,7 +59,9 @@ impl SingleTarget {
                 !replaces_clusters
                     && target.clusters.iter().any(|candidate| candidate.name == *cluster)
             }
-            MentionedResource::DockerConfig { .. } | MentionedResource::Results { .. } => true,
+            MentionedResource::NameList { .. }
+            | MentionedResource::DockerConfig { .. }
+            | MentionedResource::Results { .. } => true,
         });
         *targets = vec![target];
         Ok(())

@@ -6,18 +6,12 @@ use std::time::Duration;
 
 use multibeam_images::repo_list_for_mirror;
 use multibeam_model::run::{
-    ClusterSpec, Concurrency, DisruptiveSpecs, ImageSource, Limits, PodSpec, RunMode, RunSpec,
-    SpecTimeout, SuiteSpec, TagLimit, TargetSpec,
+    ClusterSpec, Concurrency, DisruptiveSpecs, ImageSource, Limits, NO_TIME_LIMIT, PodSpec,
+    RunMode, RunSpec, SpecNames, SpecTimeout, SuiteSpec, TagLimit, TargetSpec,
 };
 use multibeam_runfile::{Cleanup, Cluster, HumanDuration, Images, Pods, RunFile, Suite};
 
 use super::paths::resolve_path;
-
-/// The path of the suite in the official conformance image.
-pub(crate) const IMAGE_SUITE_PATH: &str = "/usr/local/bin/e2e.test";
-
-/// The spec timeout for a timeout rule that is set to `off`. `RunSpec` requires a duration, so this uses 100 years.
-const NO_LIMIT: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// The run that a run file describes. Relative paths are resolved against `directory`, which is absolute.
 pub(super) fn run_spec(file: &RunFile, directory: &Path) -> RunSpec {
@@ -51,6 +45,7 @@ pub(super) fn run_spec(file: &RunFile, directory: &Path) -> RunSpec {
         pods: file.pods.as_ref().map(|pods| pod_spec(pods, directory)),
         disruptive_specs: DisruptiveSpecs::IfFiltered,
         known_failures: Vec::new(),
+        has_checked_filters: false,
     }
 }
 
@@ -59,10 +54,11 @@ fn absolute_string(directory: &Path, path: &str) -> String {
 }
 
 fn suite_spec(suite: &Suite, images: &Images, directory: &Path) -> SuiteSpec {
+    let defaults = SuiteSpec::default();
     SuiteSpec {
         binary: match suite.binary.as_str() {
             // Default to the path in the official image. Fetching a release's suite replaces it.
-            "" => IMAGE_SUITE_PATH.to_owned(),
+            "" => defaults.binary,
             path => absolute_string(directory, path),
         },
         args: suite.args.clone(),
@@ -72,8 +68,10 @@ fn suite_spec(suite: &Suite, images: &Images, directory: &Path) -> SuiteSpec {
         skip: suite.skip.clone(),
         label_filter: suite.label_filter.clone(),
         timeout: duration(suite.timeout),
-        // The run file has no key for this. The flag can be given in `suite.args`.
-        flake_attempts: 1,
+        flake_attempts: suite.flake_attempts.unwrap_or(defaults.flake_attempts),
+        // The lists are read later.
+        names: SpecNames { parts: suite.spec.clone(), ..SpecNames::default() },
+        worker: defaults.worker,
         images: ImageSource {
             repo_list: images.mirror.as_deref().map(repo_list_for_mirror),
             docker_config: images
@@ -109,7 +107,7 @@ fn limits(file: &RunFile) -> Limits {
     let by_tag = by_tag.map(|rule| TagLimit { tag: rule.matches.clone(), at_once: rule.at_once });
     let rules = file.spec_timeouts.by_tag.iter().map(|rule| SpecTimeout {
         tag: Some(rule.matches.clone()),
-        limit: rule.timeout.map_or(NO_LIMIT, duration),
+        limit: rule.timeout.map_or(NO_TIME_LIMIT, duration),
     });
     let default =
         file.spec_timeouts.default.map(|limit| SpecTimeout { tag: None, limit: duration(limit) });

@@ -124,6 +124,25 @@ pub async fn discover_catalogs(
     Ok(targets.zip(discovered.into_iter().map(|discovered| discovered.catalog)).collect())
 }
 
+/// Warns about the skips and the names that have no effect. `suites` has each suite's target indexes and catalog.
+pub fn warn_of_filters(
+    run: &RunSpec,
+    suites: &[(Vec<usize>, Catalog)],
+    origin: RunOrigin<'_>,
+    notices: &Notices,
+) {
+    if !run.has_user_filters() {
+        return;
+    }
+    let mut warnings = Vec::new();
+    for (targets, catalog) in suites {
+        for warning in catalog.filter_warnings(&run.targets[targets[0]].suite) {
+            warnings.push((None, finding_about(run, targets, origin, warning).1));
+        }
+    }
+    origin.warn(Code::Unused, warnings, notices);
+}
+
 /// Whether a suite works but has no spec to run: it has no specs at all, or its filters select none.
 pub async fn has_nothing_to_run(suite: &SuiteSpec, notices: &Notices) -> bool {
     let Ok(guard) = GuardProgram::current_exe() else { return false };

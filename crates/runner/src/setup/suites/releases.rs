@@ -1,5 +1,6 @@
 //! Resolves the Kubernetes releases that a run names to downloaded suite binaries, or to images for worker pods.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -12,6 +13,7 @@ use multibeam_support::notice::Notices;
 use super::images::{
     download_suite, is_official_suite, query_suite_release, registry_from_env, suite_source,
 };
+use super::release_choice::{NAME_THE_SUITE, take_releases_from_clusters};
 use crate::setup::run_file::load::{LoadedRunFile, TargetRelease};
 
 /// The flag that tells `e2e.test` which `kubectl` to use.
@@ -28,27 +30,32 @@ pub async fn fetch_release_suites(
     if run_file.plugins.is_alone {
         return Err(Error::input(format!("{} has only plugins, and no suite", run_file.name)));
     }
-    let requests = std::mem::take(&mut run_file.releases);
-    let mut fetched: Vec<(&TargetRelease, SuiteFiles)> = Vec::new();
-    for request in &requests {
-        let is_same = |(other, _): &&(&TargetRelease, SuiteFiles)| {
-            (&other.release, &other.registry) == (&request.release, &request.registry)
+    let defaults = PodSpec::default();
+    if let Some(pods) = &run_file.run.pods
+        && (pods.image != defaults.image || pods.suite != defaults.suite)
+    {
+        // The suite of these pods is not that of a release.
+        run_file.releases.retain(|request| request.release.is_some());
+    }
+    take_releases_from_clusters(run_file, notices).await?;
+    let mut fetched: BTreeMap<(String, Option<String>), SuiteFiles> = BTreeMap::new();
+    for TargetRelease { target, release, registry } in std::mem::take(&mut run_file.releases) {
+        let target = &mut run_file.run.targets[target];
+        let Some(release) = release else {
+            let message = format!(
+                "the target {} has no suite.release, no suite.binary, and no kubeconfig",
+                target.name
+            );
+            return Err(Error::input(message).hint(NAME_THE_SUITE));
         };
-        let files = match fetched.iter().find(is_same) {
-            Some((_, files)) => files.clone(),
-            None => {
-                let files = download_suite(
-                    &suite_source(request.registry.as_deref())?,
-                    &request.release,
-                    notices,
-                )
-                .await?;
-                fetched.push((request, files.clone()));
-                files
+        let files = match fetched.entry((release.clone(), registry.clone())) {
+            Entry::Occupied(entry) => entry.get().clone(),
+            Entry::Vacant(entry) => {
+                let source = suite_source(registry.as_deref())?;
+                entry.insert(download_suite(&source, &release, notices).await?).clone()
             }
         };
-        let target = &mut run_file.run.targets[request.target];
-        if is_official_suite(&files, &request.release) {
+        if is_official_suite(&files, &release) {
             run_file.official_suite_targets.insert(target.name.clone());
         }
         set_suite_paths(&mut target.suite, files);
@@ -61,7 +68,9 @@ pub(crate) fn set_suite_paths(suite: &mut SuiteSpec, files: SuiteFiles) {
     suite.binary = files.e2e_test.to_string_lossy().into_owned();
     let is_kubectl_flag =
         |arg: &String| arg.trim_start_matches('-').starts_with(&KUBECTL_PATH_FLAG[2..]);
-    if let Some(kubectl) = files.kubectl.filter(|_| !suite.args.iter().any(is_kubectl_flag)) {
+    if let Some(kubectl) = files.kubectl
+        && !suite.args.iter().any(is_kubectl_flag)
+    {
         suite.args.push(format!("{KUBECTL_PATH_FLAG}={}", kubectl.display()));
     }
 }
@@ -97,10 +106,13 @@ pub(crate) fn use_pod_images(
     run_file: &mut LoadedRunFile,
     has_explicit_image: bool,
 ) -> Result<(), Error> {
-    let requests = std::mem::take(&mut run_file.releases);
+    let mut requests = std::mem::take(&mut run_file.releases);
+    // Without a release, the pods of a cluster get the image of its own.
+    requests.retain(|request| request.release.is_some());
     let run = &mut run_file.run;
     let pods = run.pods.get_or_insert_default();
     for TargetRelease { target, release, .. } in &requests {
+        let Some(release) = release else { continue };
         for cluster in &run.targets[*target].clusters {
             let name = &run.clusters[*cluster as usize].name;
             let other = pods.releases.insert(name.clone(), release.clone());
@@ -113,8 +125,9 @@ pub(crate) fn use_pod_images(
     }
     let registry =
         requests.first().and_then(|first| first.registry.clone().or_else(registry_from_env));
-    if let Some(registry) =
-        registry.filter(|_| !has_explicit_image && pods.image == PodSpec::default().image)
+    if let Some(registry) = registry
+        && !has_explicit_image
+        && pods.image == PodSpec::default().image
     {
         if !matches!(SuiteSource::parse(&registry)?, SuiteSource::Registry(_)) {
             return Err(Error::input(format!("nodes cannot pull the suite from {registry}"))

@@ -17,10 +17,11 @@ use multibeam_kubernetes::probe::{ProbeSettings, probe_with_limits};
 use multibeam_kubernetes::{Cluster, PullSecret};
 use multibeam_model::link::{ProcessEvent, WorkerMessage};
 use multibeam_model::remark::ClusterFinding;
+use multibeam_model::run::ProbeMode;
 use multibeam_model::{ProcessId, RunId};
 use multibeam_probe::needs::{Checkup, UnmetNeed};
 use multibeam_probe::{
-    Mode, Observations, ProbeDiagnosis, describe_inconclusive, describe_skipped, diagnose,
+    Observations, ProbeDiagnosis, describe_inconclusive, describe_skipped, diagnose,
     newest_agnhost_image,
 };
 use multibeam_rt::clock::wall_ns;
@@ -67,13 +68,13 @@ pub(in crate::agent) struct ProbeJob {
 }
 
 impl ProbeJob {
-    pub(super) fn mode(&self) -> Mode {
-        Mode::of(&self.target.suite.env)
+    pub(super) fn mode(&self) -> ProbeMode {
+        self.target.suite.worker.probe
     }
 
     /// Whether the requirement checks, which start more than a dozen pods, are deferred until a spec fails.
     pub(super) fn defers_requirement_checks(&self) -> bool {
-        self.mode() == Mode::Warn && !self.target.has_conformance_specs()
+        self.mode() == ProbeMode::Warn && !self.target.has_conformance_specs()
     }
 
     /// Runs only the read-only checks, some of which mean something only before the first spec.
@@ -133,7 +134,7 @@ impl ProbeJob {
             () = wait_until(|control| control.stop) => return,
         };
         let Some(settings) = settings else {
-            if is_first && self.mode() == Mode::Require {
+            if is_first && self.mode() == ProbeMode::Require {
                 self.report_network(
                     &Observations::not_started("the suite lists no agnhost image".into()),
                     true,
@@ -200,7 +201,7 @@ impl ProbeJob {
             .await;
             self.report_requirements(
                 requirements_result.checkup.clone(),
-                is_first && self.mode() == Mode::Require,
+                is_first && self.mode() == ProbeMode::Require,
             )
             .await;
             Some(requirements_result)
@@ -279,7 +280,7 @@ impl ProbeJob {
 
     /// Stores and reports the result of the network checks. A fault in a required probe aborts the target.
     async fn report_network(&self, observations: &Observations, is_first: bool) {
-        let is_required = is_first && self.mode() == Mode::Require;
+        let is_required = is_first && self.mode() == ProbeMode::Require;
         let at = u64::try_from(wall_ns() / 1_000_000).unwrap_or_default();
         let mut result = ProbeDiagnosis {
             at,

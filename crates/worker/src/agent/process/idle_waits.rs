@@ -14,7 +14,7 @@ use std::time::Duration;
 use multibeam_ginkgo::protocol::Answer;
 use multibeam_kubernetes::pods::placeholders::PlaceholderPods;
 use multibeam_kubernetes::{ClusterError, SuiteMark};
-use multibeam_model::idle_waits::{IDLE_WAIT_TIME, OVERLAPPING_SPEC, are_skipped, has_idle_wait};
+use multibeam_model::idle_waits::{IDLE_WAIT_TIME, OVERLAPPING_SPEC, has_idle_wait};
 use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
@@ -64,7 +64,7 @@ enum PlaceholderError {
 impl IdleWaitSkipper {
     /// Creates nothing yet. `job` is `None` if there is no cluster.
     pub(in crate::agent) fn new(job: Option<ProbeJob>) -> Self {
-        Self { job: job.filter(|job| are_skipped(&job.target.suite)), ..Self::default() }
+        Self { job: job.filter(|job| job.target.suite.worker.skips_idle_waits), ..Self::default() }
     }
 
     /// Ends the pause, and returns the withheld answer, if there is one.

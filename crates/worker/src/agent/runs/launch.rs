@@ -1,6 +1,5 @@
 //! Builds the context of a new suite process, and spawns the task that supervises it.
 
-use multibeam_model::idle_waits::are_skipped;
 use std::mem::discriminant;
 use std::sync::Arc;
 
@@ -75,7 +74,7 @@ impl ActiveRuns {
             events: worker_state.events.clone(),
         });
         // The probe belongs to the ordinary session, which starts before a side session.
-        let is_side = are_skipped(&target.suite)
+        let is_side = target.suite.worker.skips_idle_waits
             && start.serial_share.len() == 1
             && self
                 .processes

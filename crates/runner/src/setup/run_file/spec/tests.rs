@@ -98,7 +98,7 @@ targets: [{name: a, clusters: [{name: x}]}]
         rules.collect::<Vec<_>>(),
         [
             (Some("[Slow]"), Duration::from_secs(3_600)),
-            (Some("[Long]"), NO_LIMIT),
+            (Some("[Long]"), NO_TIME_LIMIT),
             (None, Duration::from_secs(1_200)),
         ]
     );

@@ -1,0 +1,126 @@
+//! Finds skips that were written for another order of tags. Up to v1.36, a tag of Kubernetes' suite follows the text of
+//! its container, and `[Conformance]` comes last. Since v1.37, all of them follow the spec's text.
+
+use std::collections::BTreeSet;
+
+use multibeam_model::spec_text::{is_disruptive, tags};
+use multibeam_text::shell::flag_with_value;
+use multibeam_text::{HintedText, count};
+
+use super::{Catalog, Spec};
+use crate::argv::quote_meta;
+use crate::terms::{SpecPatternMatcher, split_alternatives};
+
+/// Why a pattern with tags may match in one release of Kubernetes, and not in another.
+pub const MOVED_TAGS: &str = "Kubernetes v1.37 has moved the tags in the names of specs";
+
+/// How many tags of a spec are tried in all places.
+const MAX_MOVED_TAGS: usize = 3;
+
+impl Catalog {
+    /// The problem, if `skip` would match selected disruptive specs with their tags in other places.
+    pub(super) fn missed_disruptive_specs(&self, skip: &str) -> Option<HintedText> {
+        if !self.is_kubernetes() {
+            return None;
+        }
+        let selected = self.specs.iter().filter(|spec| spec.is_selected());
+        let disruptive: Vec<&Spec> =
+            selected.filter(|spec| is_disruptive(&spec.match_text())).collect();
+        for term in split_alternatives(skip) {
+            let Some(matcher) = SpecPatternMatcher::new(term, &self.suite_description) else {
+                continue;
+            };
+            let mut missed = 0;
+            let mut patterns = BTreeSet::new();
+            for spec in &disruptive {
+                let text = spec.match_text();
+                let moved = mentioned_tags(term, &text);
+                if !moved.is_empty()
+                    && !matcher.matches(&text)
+                    && matches_in_some_order(&matcher, &mut pieces_without(spec, &moved), &moved)
+                {
+                    missed += 1;
+                    patterns.insert(self.pattern_for_order_of(&text, term, &moved));
+                }
+            }
+            if missed > 0 {
+                let patterns: Vec<String> = patterns.into_iter().collect();
+                return Some(HintedText::new(
+                    format!(
+                        "the skip `{term}` does not leave out {}, because {MOVED_TAGS}",
+                        count(missed, "selected [Disruptive] spec")
+                    ),
+                    format!(
+                        "add {}; to run such specs, remove the skip",
+                        flag_with_value("--skip", &patterns.join("|"))
+                    ),
+                ));
+            }
+        }
+        None
+    }
+
+    /// Rewrites `term` so that it matches `text`, whose `moved` tags are elsewhere.
+    fn pattern_for_order_of(&self, text: &str, term: &str, moved: &[String]) -> String {
+        let mut words = term.trim_end_matches('$').to_owned();
+        for tag in moved {
+            let bare = tag.trim_matches(['[', ']']);
+            words = words.replace(&quote_meta(tag), "").replace(&quote_meta(bare), "");
+        }
+        let words = words.split(".*").map(|part| part.trim().replace("  ", " "));
+        let parts = words.chain(moved.iter().map(|tag| quote_meta(tag)));
+        let pattern = parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(".*");
+        let matcher = SpecPatternMatcher::new(&pattern, &self.suite_description);
+        if matcher.is_some_and(|matcher| matcher.matches(text)) {
+            pattern
+        } else {
+            quote_meta(text)
+        }
+    }
+}
+
+/// The tags of `text` whose names occur in `term`, in their order and with brackets. The tags of SIGs have not moved.
+fn mentioned_tags(term: &str, text: &str) -> Vec<String> {
+    let mut mentioned = Vec::new();
+    for tag in tags(text) {
+        let name = tag.split_once(':').map_or(tag, |(name, _)| name);
+        let bracketed = format!("[{tag}]");
+        let is_variant = tag.contains(": ");
+        if term.contains(name)
+            && !tag.starts_with("sig-")
+            && !is_variant
+            && !mentioned.contains(&bracketed)
+        {
+            mentioned.push(bracketed);
+        }
+    }
+    mentioned.truncate(MAX_MOVED_TAGS);
+    mentioned
+}
+
+/// The parts of a spec's name between which a tag may stand, without the `moved` tags.
+fn pieces_without(spec: &Spec, moved: &[String]) -> Vec<String> {
+    let mut pieces = Vec::new();
+    for text in spec.containers.iter().chain([&spec.leaf]) {
+        let text = moved.iter().fold(text.clone(), |text, tag| text.replace(tag, ""));
+        let parts = text.replace(" [", "\n[").replace("] ", "]\n");
+        pieces.extend(
+            parts.lines().map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned),
+        );
+    }
+    pieces
+}
+
+fn matches_in_some_order(
+    matcher: &SpecPatternMatcher<'_>,
+    pieces: &mut Vec<String>,
+    tags: &[String],
+) -> bool {
+    let Some((tag, others)) = tags.split_first() else { return matcher.matches(&pieces.join(" ")) };
+    (1..=pieces.len()).any(|position| {
+        pieces.insert(position, tag.clone());
+        let matches = matches_in_some_order(matcher, pieces, others);
+        pieces.remove(position);
+        matches
+    })
+}
