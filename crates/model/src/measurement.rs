@@ -41,9 +41,9 @@ impl Measurement {
         let mut bytes = PART_BYTES;
         for timing in durations {
             bytes += timing.spec.len() + size_of::<u32>();
-            match parts.last_mut().filter(|_| bytes <= PART_BYTES) {
-                Some(part) => part.durations.push(timing),
-                None => {
+            match parts.last_mut() {
+                Some(part) if bytes <= PART_BYTES => part.durations.push(timing),
+                _ => {
                     bytes = timing.spec.len();
                     let source = source.clone();
                     let labels = labels.clone();

@@ -29,10 +29,13 @@ pub struct Round<'a> {
 impl<'a> Round<'a> {
     /// Parses a stored target name such as `east#2`. In a run without rounds, every target is round 1.
     pub fn parse(mode: Option<&RunMode>, name: &'a str) -> Self {
-        let parts = name.rsplit_once('#').filter(|_| is_repeat_mode(mode));
-        let round =
-            parts.and_then(|(target, number)| Some(Self { target, number: number.parse().ok()? }));
-        round.unwrap_or(Self { target: name, number: 1 })
+        if is_repeat_mode(mode)
+            && let Some((target, number)) = name.rsplit_once('#')
+            && let Ok(number) = number.parse()
+        {
+            return Self { target, number };
+        }
+        Self { target: name, number: 1 }
     }
 
     /// The target that is stored for round `number` of `target`.

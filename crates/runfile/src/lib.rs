@@ -159,7 +159,7 @@ pub fn read(file_name: &str, bytes: &[u8], mode: Option<Mode>, patch: &Patch) ->
     );
     let (run, mentions) = parsed.map(|(run, mentions)| (Some(run), mentions)).unwrap_or_default();
     RunFileAnalysis {
-        run: run.filter(|_| !diagnostics.has_errors()),
+        run: if diagnostics.has_errors() { None } else { run },
         found: diagnostics,
         mentions,
         plugins,

@@ -115,7 +115,10 @@ pub(crate) fn read_duration_or_size<T: FromStr>(node: &Node, key: &str) -> Optio
 /// Warns about an unquoted number whose exact text would not survive being parsed. For example, Multibeam reads `1.30`
 /// as the text "1.30", but other YAML readers turn it into 1.3.
 pub(crate) fn warn_if_number_needs_quotes(node: &Node, sink: &mut DiagnosticSink<'_>) {
-    let Some(text) = node.unquoted_text().filter(|_| node.is_number()) else {
+    if !node.is_number() {
+        return;
+    }
+    let Some(text) = node.unquoted_text() else {
         return;
     };
     let round_trips = text.parse::<f64>().is_ok_and(|n| n.to_string() == text);

@@ -45,7 +45,7 @@ pub(super) async fn run(args: RunArgs, color: ColorChoice) -> Result<Exit, CliEr
         .all(|path| can_be_read_twice(path));
     let run = build_run(&args)?;
     let control = Control::default();
-    let mut signals = can_handle_signals.then(Signals::new).transpose()?;
+    let mut signals = if can_handle_signals { Some(Signals::new()?) } else { None };
     let run = stop_on_signal(&mut signals, &control, run.resolve_for_start(&control)).await?;
     let mut signals = Some(signals.map_or_else(Signals::new, Ok)?);
     if args.detach {

@@ -49,13 +49,17 @@ impl AttemptRecord {
     fn counted_reports(&self) -> impl Iterator<Item = &ReportRecord> {
         let is_result = self.counts_as_result();
         let is_hung = matches!(self.state, AttemptState::Lost(LossCause::Hung { .. }));
-        self.received.values().filter(move |report| match report.ending() {
-            _ if is_result => true,
-            SpecEnding::Finished => report.state.is_failure() && !report.cluster_lost,
-            SpecEnding::Interrupted(InterruptCause::SpecTimeout) => true,
-            // Workers before 0.8 do not say that a spec has timed out.
-            SpecEnding::Interrupted(InterruptCause::Other) => is_hung,
-            _ => false,
+        self.received.values().filter(move |report| {
+            if is_result {
+                return true;
+            }
+            match report.ending() {
+                SpecEnding::Finished => report.state.is_failure() && !report.cluster_lost,
+                SpecEnding::Interrupted(InterruptCause::SpecTimeout) => true,
+                // Workers before 0.8 do not say that a spec has timed out.
+                SpecEnding::Interrupted(InterruptCause::Other) => is_hung,
+                _ => false,
+            }
         })
     }
 }

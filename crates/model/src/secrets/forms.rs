@@ -37,7 +37,7 @@ pub(crate) fn json_forms(secret: &str) -> [String; 2] {
 pub(super) fn secret_parts(secret: &str) -> BTreeSet<String> {
     // Trim the secret, so that redaction does not remove a line break that follows it.
     let mut new_parts = vec![secret.trim().to_owned()];
-    let mut parts = BTreeSet::from_iter(new_parts.clone());
+    let mut parts: BTreeSet<_> = new_parts.iter().cloned().collect();
     for _ in 0..MAX_SPLIT_DEPTH {
         new_parts = new_parts.iter().flat_map(|part| split_secret(part)).collect();
         new_parts.retain(|part| parts.insert(part.clone()));
@@ -108,7 +108,11 @@ fn extract_credentials(secret: &str) -> Vec<&str> {
         let is_login =
             secret.contains(':') && !secret.contains([' ', '"']) && !looks_like_timestamp(secret);
         let login = ["@tcp(", "@unix(", "@/"].iter().find_map(|host| secret.rsplit_once(host));
-        return Vec::from_iter(login.map(|(login, _)| login).or(is_login.then_some(secret)));
+        return match login {
+            Some((login, _)) => vec![login],
+            None if is_login => vec![secret],
+            None => Vec::new(),
+        };
     };
     // A password can contain `@` and `/`, and so can a query. Therefore try every `@` as the end of the credentials.
     let logins = urls.split("://").flat_map(|url| url.match_indices('@').map(|(at, _)| &url[..at]));
@@ -146,7 +150,7 @@ pub(super) fn encoded_forms(part: &str) -> Vec<String> {
     forms.extend([hex.to_uppercase(), hex]);
     if part.is_ascii() {
         // UTF-16, in either order of bytes.
-        forms.push(Vec::from_iter(part.chars().map(String::from)).join("\0"));
+        forms.push(part.chars().map(String::from).collect::<Vec<_>>().join("\0"));
     }
     for form in &literals {
         // Heuristic masking may already have replaced the start of the secret, up to its first space or quote. Search

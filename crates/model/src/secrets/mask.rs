@@ -89,7 +89,7 @@ fn without_data_urls(text: &str) -> String {
     let mut rest = text;
     while let Some(at) = rest.find("data:") {
         let begins_word = !rest[..at].ends_with(char::is_alphanumeric);
-        let header = data_url_header(&rest[at..]).filter(|_| begins_word);
+        let header = if begins_word { data_url_header(&rest[at..]) } else { None };
         let (head, tail) = rest.split_at(at + header.unwrap_or("data:").len());
         let ends = |letter: char| letter.is_whitespace() || "\"\\".contains(letter);
         let end = header.map_or(0, |_| tail.find(ends).unwrap_or(tail.len()));

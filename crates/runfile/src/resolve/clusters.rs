@@ -103,8 +103,9 @@ pub(super) fn resolve(
                 let is_new_name = state
                     .cluster_names
                     .register(&name, template, entry, access, capacity, expander);
-                if let (true, Some(path), Some(template)) =
-                    (is_new_name, &kubeconfig, &entry.kubeconfig)
+                if is_new_name
+                    && let Some(path) = &kubeconfig
+                    && let Some(template) = &entry.kubeconfig
                 {
                     let cluster = name.clone();
                     let path = path.clone();
@@ -140,7 +141,9 @@ fn worker_capacity(raw: &RawRun, target: &RawTarget, entry: &RawCluster) -> Work
 
 /// Runs the checks that do not depend on the matrix row.
 fn check_row_independent(entry: &RawCluster, expander: &mut TemplateExpander<'_, '_>) {
-    if let (Some(context), false) = (&entry.context, entry.has_kubeconfig_key) {
+    if let Some(context) = &entry.context
+        && !entry.has_kubeconfig_key
+    {
         let message = "context without kubeconfig".to_owned();
         let hint = "say which kubeconfig has the context, or remove it".to_owned();
         expander.error_once(Code::MissingKey, context.span, message, Some(hint));

@@ -114,7 +114,9 @@ pub(super) fn resolve(
     let label_filter = suite.label_filter.as_ref().filter(|t| t.expanded_len(row) > 0);
     let label_filter =
         label_filter.map(|t| expand_non_empty("suite.labelFilter", t, row, expander));
-    if let (true, Some(filter), Some(source)) = (certified, &label_filter, &suite.label_filter)
+    if certified
+        && let Some(filter) = &label_filter
+        && let Some(source) = &suite.label_filter
         && filter.contains('!')
     {
         let message =

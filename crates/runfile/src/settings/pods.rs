@@ -121,7 +121,9 @@ pub(crate) fn read(run: &Node, sink: &mut DiagnosticSink<'_>) -> Option<Pods> {
     if let (Some(name), Some(setting)) = (&pods.namespace, node.get("namespace")) {
         check_namespace(name, setting.span, sink);
     }
-    if let (None, Some(setting)) = (&pods.namespace, node.get("pullSecrets")) {
+    if pods.namespace.is_none()
+        && let Some(setting) = node.get("pullSecrets")
+    {
         let hint = "create a namespace with these secrets, and name it with pods.namespace";
         let message = "pullSecrets without namespace";
         sink.error(Code::BadValue, setting.span, message, Some(hint.to_owned()));

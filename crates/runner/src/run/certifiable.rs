@@ -28,7 +28,9 @@ pub(super) fn warn_if_not_certifiable(
     if run.certified {
         let lists = required_test_lists();
         let gaps = suites.iter().flat_map(|(_, suite)| certification_gaps(suite, &lists));
-        BTreeSet::from_iter(gaps).iter().for_each(|gap| notices.warn(sanitize_line(gap)));
+        for gap in &gaps.collect::<BTreeSet<_>>() {
+            notices.warn(sanitize_line(gap));
+        }
     }
 }
 
@@ -61,8 +63,11 @@ pub(super) fn certification_gaps(suite: &Catalog, lists: &KnownCatalogs) -> Vec<
         return gaps;
     };
     // A suite that cannot print its list gets its answer after the run.
-    let doubt = doubt.filter(|_| !required_list.is_empty());
-    gaps.extend(doubt.map(|doubt| format!("these results may not qualify: {doubt}")));
+    if let Some(doubt) = doubt
+        && !required_list.is_empty()
+    {
+        gaps.push(format!("these results may not qualify: {doubt}"));
+    }
     let mut is_selected_by_text: BTreeMap<String, bool> = BTreeMap::new();
     for spec in &suite.specs {
         *is_selected_by_text.entry(collapse_white_space(&spec.match_text())).or_default() |=

@@ -18,7 +18,10 @@ pub(super) async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
     options.report_destination().map_or(Ok(()), |reports| reports.create())?;
     // A resumed run was checked when it first started, and a run with only plugins has no suite to check.
     let has_suite = run.plugins.as_ref().is_none_or(|plugins| plugins.has_suite);
-    let (StartKind::New(spec), true) = (&mut run.start_kind, has_suite) else { return Ok(()) };
+    if !has_suite {
+        return Ok(());
+    }
+    let StartKind::New(spec) = &mut run.start_kind else { return Ok(()) };
     if let Some(reports) = options.report_destination() {
         // A rerun may read its failed specs from these reports, so delete them only after all checks have passed.
         if run.rerun.is_none() {

@@ -150,8 +150,10 @@ pub(super) fn take_dry_run_flag(run: &mut Run) -> bool {
     // Only a local, detached run can be a dry run. Otherwise the flag stays, and is rejected later.
     let supports_dry_run =
         run.is_detached && run.location.endpoint.is_none() && run.options.pods.is_none();
-    let (RunSource::FileOrFlags(None, selection), true) = (&mut run.source, supports_dry_run)
-    else {
+    if !supports_dry_run {
+        return false;
+    }
+    let RunSource::FileOrFlags(None, selection) = &mut run.source else {
         return false;
     };
     let is_dry = take_switch(&mut selection.args, &DRY_RUN_FLAGS) == Some(true);

@@ -211,7 +211,10 @@ impl std::fmt::Debug for GivenFlags {
 
 /// Formats sorted `name=value` pairs. If a name is repeated, its last value wins.
 fn sorted_pairs(pairs: &[(String, String)]) -> impl Iterator<Item = String> {
-    BTreeMap::from_iter(pairs.iter().cloned())
+    pairs
+        .iter()
+        .cloned()
+        .collect::<BTreeMap<_, _>>()
         .into_iter()
         .map(|(name, value)| format_pair(&name, &value))
 }

@@ -96,10 +96,10 @@ pub(super) async fn find_failures(
                 has_passed = passes_without_tests(&follow_up, target) => has_passed?,
                 () = follow_up.control.wait_for_end_request() => return Ok(vec![Problem::new(ProblemKind::TriageUnfinished)]),
             };
-            problems
-                .extend((!has_passed).then(|| {
-                    new_problem(target, "its TestMain fails without any test".to_owned())
-                }));
+            if !has_passed {
+                problems
+                    .push(new_problem(target, "its TestMain fails without any test".to_owned()));
+            }
         }
         let mut spec_count = 0;
         for (filter, texts) in by_filter {
@@ -219,7 +219,7 @@ impl<'a> SpecsToRecheck<'a> {
 /// The specs that passed in a process with a failure, by cluster, if the target's report shows a different attempt of
 /// the spec. Such passes are found only in `record`.
 fn superseded_passes(record: &RunRecord, id: TargetId) -> BTreeMap<ClusterId, BTreeSet<SpecIndex>> {
-    let failed = BTreeSet::from_iter(failed_processes(record));
+    let failed: BTreeSet<_> = failed_processes(record).collect();
     let mut by_cluster: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for group in record.targets.get(&id).into_iter().flat_map(|target| target.groups.values()) {
         let best = group.best_reports();

@@ -91,9 +91,10 @@ fn candidates(
     if !selection.context.is_empty() {
         // Without `--kubeconfig`, the contexts may be in the file that the run has used so far.
         let in_own_file = |cluster: &ClusterSpec| {
-            let kubeconfig = vec![
-                cluster.kubeconfig.as_ref().filter(|_| selection.kubeconfig.is_empty())?.into(),
-            ];
+            if !selection.kubeconfig.is_empty() {
+                return None;
+            }
+            let kubeconfig = vec![cluster.kubeconfig.as_ref()?.into()];
             resolve_cluster_flags(&ClusterSelection { kubeconfig, ..selection.clone() }).ok()
         };
         let chosen = resolve_cluster_flags(selection)
@@ -112,8 +113,8 @@ fn candidates(
     let mut candidates = Vec::new();
     for file in files {
         let resolve = |context: Option<&String>| {
-            let kubeconfig = Vec::from_iter(file.cloned());
-            let context = Vec::from_iter(context.cloned());
+            let kubeconfig = file.into_iter().cloned().collect();
+            let context = context.into_iter().cloned().collect();
             resolve_cluster_flags(&ClusterSelection { kubeconfig, context })
         };
         let named: Vec<_> =

@@ -56,7 +56,7 @@ pub async fn retry_failures_of_ended_runs(client: RunClient, mut ended_runs: Rec
             }
         }
     };
-    let mut tasks = JoinSet::from_iter(recent_runs.map(|row| retry_failures(row.run)));
+    let mut tasks: JoinSet<_> = recent_runs.map(|row| retry_failures(row.run)).collect();
     loop {
         match ended_runs.recv().await {
             Ok(run) => drop(tasks.spawn(retry_failures(run.0))),

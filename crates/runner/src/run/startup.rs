@@ -147,7 +147,7 @@ pub(super) fn expected_targets_record(
         (_, Some(_)) => MatrixScope::Target,
         _ => MatrixScope::Whole,
     };
-    let file = file.filter(|_| matches!(run.source, RunSource::FileOrFlags(Some(_), _)));
+    let file = if matches!(run.source, RunSource::FileOrFlags(Some(_), _)) { file } else { None };
     Some(ExpectedResults {
         name: Some(name.to_owned()),
         ..expected_results::new_record(scope, targets, file.map(LoadedRunFile::outline))

@@ -312,11 +312,11 @@ async fn run_suite(
     let dir_lock = &locked_run.dir_lock;
     let client = &started.client;
     let follow_result = async {
-        let resumed_spec = started
-            .embedded
-            .as_ref()
-            .filter(|_| locked_run.previous_phase != Phase::Prepared)
-            .and_then(EmbeddedServices::spec);
+        let resumed_spec = if locked_run.previous_phase == Phase::Prepared {
+            None
+        } else {
+            started.embedded.as_ref().and_then(EmbeddedServices::spec)
+        };
         let may_mask_failure =
             OptionFuture::from(resumed_spec.as_ref().map(masked_failures::can_test_main_fail))
                 .await;

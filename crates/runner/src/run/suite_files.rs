@@ -48,7 +48,10 @@ struct FileBackup {
 impl SuiteFileBackups {
     pub(super) fn capture(spec: &RunSpec, results: &RunResults) -> Result<Self, Error> {
         let mut files = BTreeMap::new();
-        let Some(ended) = results.summary.ended.filter(|_| spec.pods.is_none()) else {
+        if spec.pods.is_some() {
+            return Ok(Self(files));
+        }
+        let Some(ended) = results.summary.ended else {
             return Ok(Self(files));
         };
         let mut suite_write_spans = Vec::new();
@@ -94,8 +97,8 @@ impl SuiteFileBackups {
                 continue;
             }
             let name = path.display();
-            let is_restored =
-                contents.filter(|_| backup.was_written_by_suite).is_some_and(|(old, new)| {
+            let is_restored = backup.was_written_by_suite
+                && contents.is_some_and(|(old, new)| {
                     write_file(&path.with_added_extension("again"), &new)
                         .and_then(|()| write_file(path, old))
                         .is_ok()

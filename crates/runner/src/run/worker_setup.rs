@@ -47,7 +47,7 @@ impl WorkerSetup {
             Some(SuiteSource::Registry(mirror)) => Some(mirror),
             _ => None,
         };
-        let source = (!has_suite).then(|| suite_source(registry)).transpose()?;
+        let source = if has_suite { None } else { Some(suite_source(registry)?) };
         Ok(Self { source: source.map(Mutex::new), mirror, notices })
     }
 }
@@ -60,7 +60,10 @@ impl TargetSetup for WorkerSetup {
         // A worker in the conformance image has the suite already.
         let is_missing =
             suite.binary == PodSpec::default().suite && !Path::new(&suite.binary).exists();
-        let Some(source) = self.source.as_ref().filter(|_| is_missing) else { return Ok(()) };
+        if !is_missing {
+            return Ok(());
+        }
+        let Some(source) = &self.source else { return Ok(()) };
         let source = source.lock().await;
         let release =
             choose_suite_release(&ClusterVersion::parse(version), &source, &self.notices).await;

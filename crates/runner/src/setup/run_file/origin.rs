@@ -59,7 +59,7 @@ impl<'a> RunOrigin<'a> {
         code: Code,
         errors: impl IntoIterator<Item = Finding<'a>>,
     ) -> Result<(), Error> {
-        let errors = Vec::from_iter(errors);
+        let errors: Vec<_> = errors.into_iter().collect();
         if errors.is_empty() {
             return Ok(());
         }

@@ -185,14 +185,14 @@ pub(crate) fn needs_network_hint(error: &ImageError) -> bool {
 
 /// Adds a hint to a download error.
 fn explain_download_error(error: ImageError) -> Error {
-    let hint = match &error {
-        _ if needs_network_hint(&error) => {
-            "set HTTPS_PROXY, or name a mirror or an image archive with --registry"
-        }
-        ImageError::Disk { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
-            "free disk space, or set XDG_CACHE_HOME to a directory on another disk"
-        }
-        _ => return error.into(),
+    let hint = if needs_network_hint(&error) {
+        "set HTTPS_PROXY, or name a mirror or an image archive with --registry"
+    } else if let ImageError::Disk { source, .. } = &error
+        && source.kind() == io::ErrorKind::StorageFull
+    {
+        "free disk space, or set XDG_CACHE_HOME to a directory on another disk"
+    } else {
+        return error.into();
     };
     Error::from(error).hint(hint)
 }

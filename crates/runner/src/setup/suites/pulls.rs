@@ -123,7 +123,7 @@ async fn release_images(
 ) -> Result<Vec<String>, Error> {
     let source = suite_source(registry)?;
     let files = download_suite(&source, release, notices).await?;
-    let mirror = registry.filter(|_| matches!(source, SuiteSource::Registry(_)));
+    let mirror = if matches!(source, SuiteSource::Registry(_)) { registry } else { None };
     names_in_mirror(conformance_images(&files.e2e_test).await?, mirror)
 }
 

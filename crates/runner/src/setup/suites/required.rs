@@ -43,8 +43,10 @@ pub(super) async fn cache_required_tests(
         KnownCatalogs::in_cache(&cache::directory(notices)).cache_entry(release, is_official)?;
     let texts: BTreeSet<_> = list.tests().map(|test| &test.text).collect();
     let missing = cached.iter().flat_map(Catalog::tests).filter(|test| !texts.contains(&test.text));
+    if cached.as_ref() == Some(&list) {
+        return None;
+    }
     match missing.count() {
-        _ if cached.as_ref() == Some(&list) => None,
         missing @ 1.. => {
             let tests = count(missing, "test");
             let path = path.display();
