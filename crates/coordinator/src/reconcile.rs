@@ -111,7 +111,8 @@ pub(crate) fn adopt_stored_verdicts(events: &mut [EventKind], record: &RunRecord
             EventKind::TargetEnded { target, verdict, cause } => {
                 let end = record.targets.get(target).and_then(|target| target.end.as_ref());
                 if let Some(end) = end.filter(|end| end.verdict > *verdict) {
-                    (*verdict, *cause) = (end.verdict, end.cause.clone());
+                    *verdict = end.verdict;
+                    *cause = end.cause.clone();
                 }
             }
             EventKind::RunEnded { verdict } => {

@@ -66,7 +66,8 @@ impl Rate {
             self.started_work = self.started_work * decay + (self.waiting - waiting).max(0.0);
             self.seconds = self.seconds * decay + seconds;
         }
-        (self.at, self.waiting) = (now, waiting);
+        self.at = now;
+        self.waiting = waiting;
     }
 
     fn time_left(&self) -> Option<Duration> {

@@ -143,7 +143,8 @@ fn as_target(series: &Series<'_>, run: usize, tests: &BTreeSet<(&str, u32)>) -> 
             ))
         });
     let mut target = TargetRun::default();
-    (target.name, target.labels, target.tests) =
-        (series.name.clone(), series.labels.clone(), tests.collect());
+    target.name = series.name.clone();
+    target.labels = series.labels.clone();
+    target.tests = tests.collect();
     target
 }

@@ -113,7 +113,8 @@ impl<'a> Series<'a> {
         for (row, test_notes) in rows.iter_mut().zip(test_notes).filter(|(row, _)| row.has_failed())
         {
             let (note, fixed_at) = test_notes;
-            (row.is_listed, row.fixed_at) = (note.is_some(), fixed_at);
+            row.is_listed = note.is_some();
+            row.fixed_at = fixed_at;
             let newest_failure = row.outcomes().position(|outcome| outcome > CellOutcome::Passed);
             let is_excused = newest_failure.is_some_and(|run| row.is_excused_at(run));
             row.known = if is_excused { note } else { None };

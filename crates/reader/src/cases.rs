@@ -176,7 +176,8 @@ pub(crate) fn merge_tests(from_reports: Vec<Test>, mut tests: Vec<Test>) -> Vec<
         // The report says more. A case counts beside it only if it is worse.
         tests.retain_mut(|test| {
             let Some(worst) = reported.get(&TestKey::of(&test.name)) else { return true };
-            (test.name, test.occurrence) = (worst.name.clone(), worst.occurrence);
+            test.name = worst.name.clone();
+            test.occurrence = worst.occurrence;
             test.outcome.severity() > worst.outcome.severity()
         });
     }

@@ -391,9 +391,10 @@ impl DirectoryResults {
     /// Moves the results into `target`, and the run-level data into `run`.
     fn fill_target(self, path: &Path, target: &mut TargetRun, run: &mut Run) {
         let mut status = self.reported_status;
-        (target.started, target.suites) = (self.started, self.suites);
-        (target.may_hide_specs, target.report_count) =
-            (self.may_hide_specs, Some(self.report_count));
+        target.started = self.started;
+        target.suites = self.suites;
+        target.may_hide_specs = self.may_hide_specs;
+        target.report_count = Some(self.report_count);
         if let Some(log) = &self.log {
             let version = |component| {
                 Some(&log.versions.iter().find(|line| line.component == component)?.version)

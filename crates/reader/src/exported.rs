@@ -176,9 +176,13 @@ impl ExportRecord {
 
     /// Gives the target and its run the names and times of the exported ones.
     pub(crate) fn identify(self, target: &mut TargetRun, run: &mut Run) {
-        (run.name, run.given_name) = (self.run, self.name);
-        (run.is_rerun, run.rerun_of) = (self.is_rerun, self.rerun_of);
-        (target.name, target.labels, target.started) = (self.target, self.labels, self.started);
+        run.name = self.run;
+        run.given_name = self.name;
+        run.is_rerun = self.is_rerun;
+        run.rerun_of = self.rerun_of;
+        target.name = self.target;
+        target.labels = self.labels;
+        target.started = self.started;
         target.roster.filters = self.filters;
     }
 }

@@ -142,7 +142,8 @@ pub fn read(file_name: &str, bytes: &[u8], mode: Option<Mode>, patch: &Patch) ->
             let raw =
                 RawRun { is_patched: !patch.is_empty(), ..settings::run::read(root, mode, sink) };
             let (mut run, mentions, resolved_plugins, resolved_skips) = resolve::resolve(raw, sink);
-            (plugins, skips) = (resolved_plugins, resolved_skips);
+            plugins = resolved_plugins;
+            skips = resolved_skips;
             top_level_scalars.extend(root.entries().iter().filter_map(|entry| {
                 let node = &entry.value;
                 let number = node.integer().and_then(|number| i64::try_from(number).ok());

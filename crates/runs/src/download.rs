@@ -115,7 +115,8 @@ impl<T: Part> Download<T> {
             };
             let opened_at = self.stream.take().map(|(_, opened_at)| opened_at);
             if opened_at.is_some_and(|at| at.elapsed() >= STEADY_TIME) {
-                (retries, reason) = (0, None);
+                retries = 0;
+                reason = None;
             }
             // A request that fails has already been to every server.
             let is_final = opened_at.is_none()
@@ -126,7 +127,8 @@ impl<T: Part> Download<T> {
             if is_final {
                 return Err(best);
             }
-            (retries, reason) = (retries + 1, Some(best));
+            retries += 1;
+            reason = Some(best);
         }
     }
 

@@ -37,8 +37,8 @@ pub(super) fn add_to_summary(run: &mut RunJson, directory: &Path) {
         if target.verdict == Some(Verdict::Passed) {
             run.not_certifiable.push(Remark::not_passed(Some(Verdict::Failed)).about(&target.name));
         }
-        (target.verdict, run.verdict) =
-            (at_least_failed(target.verdict), at_least_failed(run.verdict));
+        target.verdict = at_least_failed(target.verdict);
+        run.verdict = at_least_failed(run.verdict);
         let cluster = target.clusters.first().cloned().unwrap_or_default();
         let failure =
             FailedProcessJson { process: String::new(), cluster, reason, output: String::new() };

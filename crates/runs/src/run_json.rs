@@ -36,10 +36,12 @@ pub fn compose_run_summary(mut run: RunJson, phase: &Phase, directory: &Path) ->
         apply_plugin_verdicts(&mut run, &plugins);
     }
     if let Phase::Cancelled { at, .. } = phase {
-        (run.resumable, run.ended) = (false, Some(GoTime::from_unix_nanos(*at)));
+        run.resumable = false;
+        run.ended = Some(GoTime::from_unix_nanos(*at));
     } else if *phase == FinishingStep::Plugins.into() {
         // The run has not ended while the plugins' resources are still in the clusters.
-        (run.verdict, run.ended) = (None, None);
+        run.verdict = None;
+        run.ended = None;
     }
     run
 }

@@ -61,7 +61,8 @@ impl Division {
         for spec in &mut catalog.specs {
             let location = location_name(&spec.location.file, spec.location.line.into());
             if locations.contains(&location) {
-                (spec.containers, spec.leaf) = (Vec::new(), location);
+                spec.containers = Vec::new();
+                spec.leaf = location;
             }
         }
         Self::of(&catalog, count, expected_duration)

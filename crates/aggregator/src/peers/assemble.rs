@@ -241,7 +241,8 @@ impl EntryAssembler {
         if self.count == self.announced_count {
             return Err(Refusal::State { what: "more entries than announced" });
         }
-        (self.previous_index, self.count) = (entry.index, self.count + 1);
+        self.previous_index = entry.index;
+        self.count += 1;
         match part.data.len() {
             received if received > length => {
                 Err(Refusal::State { what: "an entry that is longer than announced" })

@@ -43,7 +43,8 @@ pub(super) async fn correct_verdict(
         tokio::task::spawn_blocking(move || what_is_missing(&ledger, &record, target, claimed));
     let Some(missing) = check.await.unwrap_or(Err(LedgerError::Stopped))? else { return Ok(false) };
     tracing::warn!(%run, %target, "a target is incomplete: {missing}");
-    (*verdict, *cause) = (Verdict::Incomplete, Some(NotRunCause::Refused(missing)));
+    *verdict = Verdict::Incomplete;
+    *cause = Some(NotRunCause::Refused(missing));
     Ok(true)
 }
 

@@ -201,7 +201,8 @@ async fn event_loop<T>(
                         Ok(())
                     }
                     CtrlCAction::Abort => {
-                        (is_stopping, has_had_signal) = (true, true);
+                        is_stopping = true;
+                        has_had_signal = true;
                         control.stop();
                         Ok(())
                     }
@@ -217,7 +218,8 @@ async fn event_loop<T>(
                         view.note("the run continues; a second Ctrl-C cancels it permanently")
                     }
                     CtrlCAction::Stop(resume_command) if !has_had_signal && (stopping_for.is_zero() || received != ShutdownSignal::Terminate) => {
-                        (is_stopping, has_had_signal) = (true, true);
+                        is_stopping = true;
+                        has_had_signal = true;
                         control.stop();
                         view.stopping(resume_command)
                     }

@@ -202,7 +202,8 @@ fn track_specs<'a>(runs: &[&'a RunCoverage<'_>]) -> BTreeMap<&'a str, TrackedSpe
                     if *outcome == SelectedOutcome::Passed { 0 } else { spec.failures + 1 };
                 spec.is_listed_when_passing |= *outcome != SelectedOutcome::FailedOutsideRoster;
                 spec.first_run.get_or_insert(index);
-                (spec.last_run, spec.absence) = (Some(index), None);
+                spec.last_run = Some(index);
+                spec.absence = None;
             } else if run.blockers.contains_key(name) {
                 tracked.entry(name).or_default();
             }

@@ -36,7 +36,8 @@ impl<R: Read> XmlElementReader<R> {
     pub fn next_event(&mut self) -> Result<Option<ElementEvent>, JunitError> {
         match self.xml.next()? {
             Token::Start => {
-                (self.depth, self.has_root) = (self.depth + 1, true);
+                self.depth += 1;
+                self.has_root = true;
                 Ok(Some(ElementEvent::Start))
             }
             Token::End => {

@@ -30,7 +30,10 @@ impl<R: Read> ByteSource<R> {
         while self.position == self.end {
             match self.input.read(&mut self.buffer) {
                 Ok(0) => return Ok(&[]),
-                Ok(count) => (self.position, self.end) = (0, count),
+                Ok(count) => {
+                    self.position = 0;
+                    self.end = count;
+                }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(JunitError::Read(error)),
             }

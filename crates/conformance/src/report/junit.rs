@@ -25,7 +25,8 @@ fn case(outcome: &Outcome, report: &VerificationReport) -> Case {
     let name = format!("{}: {}", info.id, info.title);
     let mut case = Case { name, classname: printable(&report.place), ..Case::default() };
     if let Status::NotChecked(reason) | Status::CouldNotTell(reason) = &outcome.status {
-        (case.outcome, case.message) = (junit::Outcome::Skipped, reason.to_string());
+        case.outcome = junit::Outcome::Skipped;
+        case.message = reason.to_string();
     } else if !outcome.findings().is_empty() {
         let lines: Vec<String> = outcome.findings().iter().map(format_finding).collect();
         case.text = format!("{}\nhint: {}", lines.join("\n"), info.advice);

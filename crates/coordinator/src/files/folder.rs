@@ -111,7 +111,8 @@ impl TargetFileWriter {
             .tempfile_in(&self.directory)?;
         file.write_all(data)?;
         file.persist(&destination).map_err(io::Error::from)?;
-        (*files, *bytes) = (*files + 1, *bytes + size);
+        *files += 1;
+        *bytes += size;
         Ok(())
     }
 }

@@ -49,7 +49,8 @@ impl<R: Read> BlockReader<R> {
             let read = match (&mut self.input).take(BLOCK_BYTES as u64).read_to_end(&mut text) {
                 Ok(read) => read,
                 Err(error) => {
-                    (self.is_finished, self.partial_line) = (true, text);
+                    self.is_finished = true;
+                    self.partial_line = text;
                     return Err(error);
                 }
             };

@@ -334,7 +334,8 @@ impl ParallelSession {
             let failure = failure_report(number, exit, &reason, process.running.as_deref())?;
             console.add_spec_report(&failure)?;
             let mut header = SuiteHeader::parse(&suite.raw)?;
-            (header.suite_succeeded, header.end_time) = (false, exit.time);
+            header.suite_succeeded = false;
+            header.end_time = exit.time;
             header.special_suite_failure_reasons.push(reason);
             process.specs.push(failure.into());
             let specs = process.take_specs();

@@ -41,7 +41,8 @@ impl GoRng {
     /// The next 31 bits.
     fn draw(&mut self) -> u32 {
         let step_back = |index: usize| index.checked_sub(1).unwrap_or(STATE_LENGTH - 1);
-        (self.tap, self.feed) = (step_back(self.tap), step_back(self.feed));
+        self.tap = step_back(self.tap);
+        self.feed = step_back(self.feed);
         let sum = self.words[self.feed].wrapping_add(self.words[self.tap]);
         self.words[self.feed] = sum;
         u32::try_from(sum << 1 >> 33).expect("31 bits are left")

@@ -317,7 +317,8 @@ impl OpenString {
                     {
                         out.extend_from_slice(&bytes[copied..index]);
                         self.next_part(out);
-                        (copied, written) = (index, 0);
+                        copied = index;
+                        written = 0;
                     }
                     self.length += 1;
                     if byte == b'\\' { Escape::Backslash } else { Escape::None }
@@ -348,7 +349,8 @@ impl OpenString {
             out.drain(head_end..self.part_start);
             self.removed_bytes = self.length_before_part - head_length;
         }
-        (self.part_start, self.length_before_part) = (out.len(), self.length);
+        self.part_start = out.len();
+        self.length_before_part = self.length;
     }
 }
 

@@ -42,7 +42,8 @@ impl Registry {
                 Err(DownloadError::Request(failure)) => failure,
             };
             if download.bytes_written > max_bytes_written {
-                (retry_state, max_bytes_written) = (RetryState::default(), download.bytes_written);
+                retry_state = RetryState::default();
+                max_bytes_written = download.bytes_written;
             }
             // The registry has already served part of this blob, so it must be the `Range` header that it rejects.
             // Start over without one.
@@ -152,7 +153,8 @@ struct Download {
 
 impl Download {
     async fn restart(&mut self) -> std::io::Result<()> {
-        (self.hash, self.bytes_written) = (Sha256::new(), 0);
+        self.hash = Sha256::new();
+        self.bytes_written = 0;
         self.file.seek(SeekFrom::Start(0)).await?;
         self.file.set_len(0).await
     }

@@ -178,7 +178,8 @@ async fn with_stall_timeout<T>(
             now = ticks.tick() => {
                 let count = sent.load(Ordering::Relaxed);
                 if count != last {
-                    (last, last_progress_at) = (count, now);
+                    last = count;
+                    last_progress_at = now;
                     on_bytes(count);
                 } else if now.duration_since(last_progress_at) > STALL_TIMEOUT {
                     return Err(RegistryFailure::timed_out(FailureKind::Disconnected, STALL_TIMEOUT));

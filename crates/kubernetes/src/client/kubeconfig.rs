@@ -322,7 +322,8 @@ fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let mut kubeconfig =
         Kubeconfig::from_yaml(&text).or_else(|error| lenient::parse(&text).ok_or(error))?;
     // `kube` merges only files in which these are equal.
-    (kubeconfig.kind, kubeconfig.api_version) = (None, None);
+    kubeconfig.kind = None;
+    kubeconfig.api_version = None;
     let clusters = kubeconfig.clusters.iter_mut().filter_map(|named| named.cluster.as_mut());
     let mut files: Vec<_> =
         clusters.map(|cluster| cluster.certificate_authority.as_mut()).collect();

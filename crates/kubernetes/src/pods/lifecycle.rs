@@ -158,7 +158,8 @@ impl RunPods {
         };
         let mut account = run_namespace.account();
         let mut binding = run_namespace.binding(&namespace.uid().unwrap_or_default());
-        (account["metadata"]["name"], binding["subjects"][0]["name"]) = (name.into(), name.into());
+        account["metadata"]["name"] = name.into();
+        binding["subjects"][0]["name"] = name.into();
         let accounts = Api::<ServiceAccount>::namespaced(client.clone(), &run_namespace.namespace);
         self.create_or_get(accounts, account, "service account").await?;
         self.create_or_get(Api::<ClusterRoleBinding>::all(client), binding, "cluster role binding")

@@ -144,8 +144,8 @@ impl Reader<'_> {
                 self.get_or_insert_running((key.0.clone(), String::new())).has_started |=
                     !key.0.is_empty();
                 let entry = self.get_or_insert_running(key);
-                (entry.has_started, entry.is_paused) =
-                    (entry.has_started || event.action != "start", event.action == "pause");
+                entry.has_started = entry.has_started || event.action != "start";
+                entry.is_paused = event.action == "pause";
             }
             "output"
                 if !is_go_status_line(&event.output)
@@ -268,7 +268,8 @@ impl Reader<'_> {
     ) -> Result<(), FileError> {
         let mut test =
             cases::test_from_case(package, name, outcome).with_failure(output.trim(), None);
-        (test.took, test.line) = (duration, Some(self.line));
+        test.took = duration;
+        test.line = Some(self.line);
         // The constant `Some(0)` makes all results with the same name count as attempts of one test. That is right
         // because the name includes the package, and gotestsum appends its retries to the same file.
         self.content.add(test, Some(0))

@@ -312,7 +312,8 @@ impl<R: Read> Reader<'_, R> {
                 // A failure counts even if the case also has a `<skipped>`.
                 "failure" | "error" if !has_message => {
                     let state = case.failure.take().map_or(SpecState::Failed, |(state, _)| state);
-                    (case.failure, has_message) = (Some((state, self.message())), true);
+                    case.failure = Some((state, self.message()));
+                    has_message = true;
                     case.texts.failure = self.xml.read_failure()?;
                     depth -= 1;
                 }

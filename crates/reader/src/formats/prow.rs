@@ -61,7 +61,9 @@ impl BuildFiles {
         target.took = nanos.map(Duration::from_nanos);
         target.version = build.version.or(target.version.take());
         if let (Some(id), Some(name)) = (build.run, build.target) {
-            (run.name, target.name, target.labels) = (id, name, build.labels);
+            run.name = id;
+            target.name = name;
+            target.labels = build.labels;
         }
         if self.finished.is_none() {
             return ReportedRunStatus::Running;

@@ -52,7 +52,8 @@ impl Takeover {
         loop {
             let request = Request::from_parts(head.clone(), Body::new(Full::new(body.clone())));
             let result = endpoints.current_server().oneshot(request).await;
-            (calls, calls_without_standby) = (calls + 1, calls_without_standby + 1);
+            calls += 1;
+            calls_without_standby += 1;
             match &result {
                 Ok(response) if !is_unavailable(response.headers()) => return result,
                 Ok(response) if (self.is_ready_standby)(response.headers()) => {

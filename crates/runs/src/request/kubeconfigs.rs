@@ -39,7 +39,8 @@ impl NewKubeconfigs {
         for cluster in clusters {
             if let Some(NewKubeconfig { kubeconfig, context }) = self.0.get(&cluster.name).cloned()
             {
-                (cluster.kubeconfig, cluster.context) = (Some(kubeconfig), Some(context));
+                cluster.kubeconfig = Some(kubeconfig);
+                cluster.context = Some(context);
             }
         }
     }

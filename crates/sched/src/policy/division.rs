@@ -75,7 +75,8 @@ pub(crate) fn first_cluster_serial_share<'a>(
             let candidate = divide(&sets, clusters, clusters_with_lead, even_share * lead / 4);
             let candidate_end = candidate.finish_time(&sets, clusters, pool);
             if candidate_end + candidate_end / DIVISION_GAIN_DIVISOR < best_end {
-                (best, best_end) = (candidate, candidate_end);
+                best = candidate;
+                best_end = candidate_end;
             }
         }
     }

@@ -89,7 +89,8 @@ impl HealthTracker {
         if outcome == AttemptOutcome::Lost {
             current.lost.insert(group);
         } else {
-            (current.lost, current.is_to_blame) = (BTreeSet::new(), false);
+            current.lost = BTreeSet::new();
+            current.is_to_blame = false;
             self.recent.push_front((id, outcome == AttemptOutcome::Failed));
             self.recent.truncate(MAX_RECENT_RESULTS);
         }
@@ -131,7 +132,8 @@ type Counts = BTreeMap<ClusterId, (u32, u32)>;
 
 fn add_to_counts(counts: &mut Counts, &(cluster, has_failed): &(ClusterId, bool)) {
     let (failed, total) = counts.entry(cluster).or_default();
-    (*failed, *total) = (*failed + u32::from(has_failed), *total + 1);
+    *failed += u32::from(has_failed);
+    *total += 1;
 }
 
 /// Returns a reason for quarantine if a cluster fails too often to be explained by chance.

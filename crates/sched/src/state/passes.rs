@@ -56,8 +56,8 @@ impl PassSchedule {
         self.last_full_pass = now;
         self.events = 0;
         let (events, delay) = deferral(processes);
-        (self.max_events, self.max_delay) =
-            (events.max(self.min_deferral.0), delay.max(self.min_deferral.1));
+        self.max_events = events.max(self.min_deferral.0);
+        self.max_delay = delay.max(self.min_deferral.1);
         self.due = due;
         self.needs_full_pass = false;
     }

@@ -147,7 +147,9 @@ impl Session {
 
     /// Makes it a side session. Its suite nodes only repeat those of the other session.
     pub(crate) fn make_side(&mut self) {
-        (self.is_side, self.declines_parallel_groups, self.repeats_suite) = (true, true, true);
+        self.is_side = true;
+        self.declines_parallel_groups = true;
+        self.repeats_suite = true;
     }
 
     /// Handles the loss of process 1. The session is lost too, unless the before-suite is over or its result is known.

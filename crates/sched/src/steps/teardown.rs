@@ -44,7 +44,8 @@ impl Run {
         if let Some(session) =
             self.sessions.get_mut(&id).filter(|state| state.teardown != Some(next))
         {
-            (session.teardown, session.closing) = (Some(next), true);
+            session.teardown = Some(next);
+            session.closing = true;
             self.send_order(worker, process, order);
         }
     }

@@ -55,12 +55,14 @@ pub fn group_into_targets<'a>(
             parts.iter().filter_map(Part::target_summary).filter(|summary| !summary.dir.is_empty());
         let dir = if with_labels { None } else { with_files.next() };
         let dir = dir.map_or_else(|| directory_name(&name), |target| target.dir.clone());
-        (target.name, target.dir) = (name.clone(), dir.clone());
+        target.name = name.clone();
+        target.dir = dir.clone();
         for number in 2.. {
             if dirs.insert(target.dir.to_lowercase()) {
                 break;
             }
-            (target.name, target.dir) = (format!("{name}-{number}"), format!("{dir}-{number}"));
+            target.name = format!("{name}-{number}");
+            target.dir = format!("{dir}-{number}");
         }
         targets.push(target);
     }

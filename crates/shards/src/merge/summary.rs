@@ -221,9 +221,10 @@ impl MergedSummary {
             source.started.zip(merged.started).map_or(0, |(source, first)| source.since(&first));
         let offset = u32::try_from(offset / 1_000_000).unwrap_or(u32::MAX);
         for mut span in planned.into_iter().filter(|span| span.target == source.name) {
-            (span.target, span.cluster) = (merged.name.clone(), renamer.cluster(&span.cluster));
-            (span.from_ms, span.to_ms) =
-                (span.from_ms.saturating_add(offset), span.to_ms.saturating_add(offset));
+            span.target = merged.name.clone();
+            span.cluster = renamer.cluster(&span.cluster);
+            span.from_ms = span.from_ms.saturating_add(offset);
+            span.to_ms = span.to_ms.saturating_add(offset);
             self.timeline.planned.push(span);
         }
         for lost in &source.lost_attempts {

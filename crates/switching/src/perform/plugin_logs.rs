@@ -102,7 +102,8 @@ impl PrintedEnd {
         let found = log[..log.floor_char_boundary(self.offset)].rfind(&self.text);
         let new = &log[found.map_or(0, |start| start + self.text.len())..];
         let end = &log[log.ceil_char_boundary(log.len().saturating_sub(REMEMBERED_BYTES))..];
-        (self.offset, self.text) = (log.len(), end.to_owned());
+        self.offset = log.len();
+        self.text = end.to_owned();
         new
     }
 }

@@ -183,8 +183,8 @@ fn parse_e2e_settings(flags: &mut Flags) -> Result<E2eSettings, Error> {
             args
         })
     };
-    (e2e.suite_args, e2e.ginkgo_args) =
-        (take_comma_list("extra-args"), take_comma_list("extra-ginkgo-args"));
+    e2e.suite_args = take_comma_list("extra-args");
+    e2e.ginkgo_args = take_comma_list("extra-ginkgo-args");
     match flags.take_number("verbosity")? {
         Some(MIN_VERBOSE_LEVEL..) => e2e.ginkgo_args.push("-v".to_owned()),
         Some(_) => flags.note_no_effect("--verbosity".to_owned()),

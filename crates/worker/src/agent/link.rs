@@ -141,7 +141,8 @@ impl CoordinatorLink {
             let url = self.coordinators.current_url().to_owned();
             let stream_end = match self.connect(disconnected_at.elapsed() >= STRANDED_TIME).await {
                 Ok((stream, sender)) => {
-                    (pause, refusals) = (RECONNECT_PAUSES.0, Refusals::default());
+                    pause = RECONNECT_PAUSES.0;
+                    refusals = Refusals::default();
                     let stream_end = self.relay(stream, sender).await;
                     disconnected_at = Instant::now();
                     // A broken stream gives no hint of which coordinator is active now, so try the next one in the

@@ -93,7 +93,8 @@ impl LoadGauge {
         let measured =
             tokio::task::spawn_blocking(move || (host.max_processes(), host.slowdown_percent()));
         if let Ok((processes, slowdown)) = measured.await {
-            (load.processes, load.host_slowdown) = (processes, state.slowdown.push(slowdown));
+            load.processes = processes;
+            load.host_slowdown = state.slowdown.push(slowdown);
         }
         if let Some(cluster) = cluster {
             state.measure_cluster(cluster, &mut load).await;

@@ -294,7 +294,8 @@ impl ProbeScheduler {
             && self.deferred(&job).is_none()
         {
             self.control.send_modify(|control| {
-                (control.stop, control.stop_requirement_checks) = (false, false)
+                control.stop = false;
+                control.stop_requirement_checks = false;
             });
             self.start(job, ProbeTrigger::AfterSpecs);
         }

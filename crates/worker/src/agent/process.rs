@@ -349,7 +349,8 @@ impl ProcessSupervisor {
                     continue;
                 }
                 reason = memory.kill_requested(), if self.kill_reason.is_none() => {
-                    (self.kill_reason, driver.is_being_killed) = (Some(reason), true);
+                    self.kill_reason = Some(reason);
+                    driver.is_being_killed = true;
                     self.guard_control.kill().await;
                     continue;
                 }

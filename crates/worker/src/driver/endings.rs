@@ -37,7 +37,8 @@ impl Driver {
 
     /// Records that the first interrupt has hit a node, which is still running.
     pub(crate) fn on_first_interrupt(&mut self, progress: ProgressReport) {
-        (self.progress_at_interrupt, self.interruption.has_ended_spec) = (Some(progress), false);
+        self.progress_at_interrupt = Some(progress);
+        self.interruption.has_ended_spec = false;
     }
 
     /// Whether a spec may be running, whose report has yet to come.

@@ -149,7 +149,8 @@ fn add_from_webhook(
         }
         buffer.clear();
         log.has_default_name = false;
-        (log.release, totals.release) = (imported.release, imported.release);
+        log.release = imported.release;
+        totals.release = imported.release;
         totals.events += imported.events;
         totals.requests += imported.requests;
         Ok(())

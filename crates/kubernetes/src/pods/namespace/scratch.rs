@@ -138,7 +138,8 @@ impl ScratchNamespace {
         let needs_privileged_pods =
             matches!(self.purpose, ScratchPurpose::Journal | ScratchPurpose::Checkup);
         let labels = &mut namespace["metadata"]["labels"];
-        (labels["e2e-framework"], labels[E2E_RUN_LABEL]) = (json!("multibeam"), json!("multibeam"));
+        labels["e2e-framework"] = json!("multibeam");
+        labels[E2E_RUN_LABEL] = json!("multibeam");
         for mode in ["enforce", "warn", "audit"] {
             labels[format!("pod-security.kubernetes.io/{mode}")] =
                 json!(if needs_privileged_pods { "privileged" } else { "baseline" });

@@ -218,8 +218,8 @@ impl PluginStage {
             let verdict = worst_verdict(plugins.iter().map(|plugin| plugin.verdict_in(&summary)));
             let target = &mut summary.targets[index];
             target.started.get_or_insert_with(now_as_go_time);
-            (target.verdict, target.ended) =
-                (verdict, verdict.and(latest_time(plugins.iter().map(|plugin| plugin.ended))));
+            target.verdict = verdict;
+            target.ended = verdict.and(latest_time(plugins.iter().map(|plugin| plugin.ended)));
         }
         Ok(update_run_json(&self.dir_lock, summary)?)
     }

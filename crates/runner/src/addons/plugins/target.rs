@@ -75,7 +75,10 @@ pub(super) async fn run_target_plugins(
     for record in plugin_records.iter_mut().filter(|record| record.state != PluginState::Ended) {
         match &result {
             Ok(PodCleanup::NotAttempted) if record.state == PluginState::Running => {}
-            Ok(_) => (record.state, record.verdict) = (PluginState::Stopped, None),
+            Ok(_) => {
+                record.state = PluginState::Stopped;
+                record.verdict = None;
+            }
             Err(error) => mark_ended(record, Some(error.message().to_owned())),
         }
         write_plugin_record(&directory, record)?;
@@ -89,9 +92,11 @@ pub(super) async fn run_target_plugins(
 /// Marks a plugin as ended. If `cluster_failure` is given, the verdict becomes `Environment`.
 fn mark_ended(record: &mut PluginJson, cluster_failure: Option<String>) {
     if cluster_failure.is_some() {
-        (record.verdict, record.cause) = (Some(Verdict::Environment), cluster_failure);
+        record.verdict = Some(Verdict::Environment);
+        record.cause = cluster_failure;
     }
-    (record.state, record.ended) = (PluginState::Ended, Some(now_as_go_time()));
+    record.state = PluginState::Ended;
+    record.ended = Some(now_as_go_time());
 }
 
 /// Connects to one of the target's clusters, acquires its run lock, and runs the unfinished plugins. Plugins with the
@@ -272,7 +277,8 @@ async fn run_plugin(
     }
     let PluginRun { message_prefix: title, notices, .. } = plugin_run;
     notices.info(format_args!("{title} starts on {cluster}"));
-    (record.state, record.cluster) = (PluginState::Running, Some(cluster.to_owned()));
+    record.state = PluginState::Running;
+    record.cluster = Some(cluster.to_owned());
     record.started.get_or_insert_with(now_as_go_time);
     let execution = async {
         record.pods = plugin_run.plan_pods(&record.pods).await?;

@@ -141,8 +141,8 @@ impl Merge {
         let merged = RunResults::in_directory(staging_dir.clone())?;
         let mut triage =
             triage_results(&merged, &TriageCriteria { known_failures_text, rerun: None }, notices)?;
-        (triage.isolated_retries, triage.skips_unchecked) =
-            (job_triage.isolated_retries, job_triage.skips_unchecked);
+        triage.isolated_retries = job_triage.isolated_retries;
+        triage.skips_unchecked = job_triage.skips_unchecked;
         triage.test_main_unchecked = targets_with_test_main(&merged, |target| {
             job_triage.test_main_unchecked.contains(&target.name)
         })?;

@@ -38,6 +38,7 @@ pub(crate) fn remove_for_services(spec: &mut RunSpec, origin: RunOrigin<'_>, not
     });
     origin.warn(Code::Unused, unused, notices);
     for cluster in &mut spec.clusters {
-        (cluster.kubeconfig, cluster.context) = (None, None);
+        cluster.kubeconfig = None;
+        cluster.context = None;
     }
 }

@@ -112,8 +112,9 @@ pub(super) async fn collect_failure_evidence(
     {
         return;
     }
-    (spec.pods, spec.services, spec.obstacles) =
-        (snapshot.pods(), snapshot.services(), obstacles(&snapshot));
+    spec.pods = snapshot.pods();
+    spec.services = snapshot.services();
+    spec.obstacles = obstacles(&snapshot);
     for obstacle in &mut spec.obstacles {
         obstacle.detail = context.redact_secrets(&obstacle.detail);
     }

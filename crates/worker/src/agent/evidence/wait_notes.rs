@@ -49,7 +49,11 @@ pub(super) async fn report_waits(
         let checks_rarely = !had_note && running.borrow().attempt.is_some() && checks > 8;
         checks += 1;
         match timeout(CHECK_INTERVAL * if checks_rarely { 4 } else { 1 }, running.changed()).await {
-            Ok(Ok(())) => (had_note, checks) = (false, 0), // The next spec has started.
+            Ok(Ok(())) => {
+                // The next spec has started.
+                had_note = false;
+                checks = 0;
+            }
             Ok(Err(_process_ended)) => return,
             Err(_elapsed) => {}
         }

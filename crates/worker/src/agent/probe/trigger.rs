@@ -88,7 +88,8 @@ impl ProbeHistory {
             ProbeTrigger::AfterSpecs | ProbeTrigger::AfterRun(_) => true,
         };
         is_due.then(|| {
-            (self.last_start, self.was_stopped) = (Some(now), false);
+            self.last_start = Some(now);
+            self.was_stopped = false;
             self.has_later_full_probe |=
                 !trigger.is_routine() && trigger.includes_requirement_checks();
             Arc::clone(&self.in_progress)
