@@ -98,7 +98,6 @@ pub(crate) async fn engine_run_config(
     let suite = SuiteSpec {
         binary: binary.to_string_lossy().into_owned(),
         args: other_args,
-
         working_dir: Some(directory.to_string_lossy().into_owned()),
         focus,
         skip,

@@ -17,7 +17,6 @@ mod causes;
 mod diagnose;
 mod fault;
 mod messages;
-
 pub mod needs;
 mod observation;
 mod pod;
@@ -33,7 +32,6 @@ mod tests;
 pub use diagnose::{ProbeDiagnosis, describe_inconclusive, describe_skipped, diagnose};
 pub use fault::spec_needs_network;
 pub use fault::{Fault, FaultKind};
-
 pub use observation::{Check, CheckPath, Hop, IpFamily, Observation, Observations, Outcome};
 pub use topology::{
     Dns, Node, ProbePodRole, ProbeTopology, Service, dns_domain, newest_agnhost_image, sample_nodes,

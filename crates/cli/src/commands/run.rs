@@ -74,8 +74,7 @@ fn build_run(args: &RunArgs) -> Result<Run, CliError> {
     let selects_nothing = args.selection.is_empty() && args.plugins.plugin.is_empty();
     let run = match (&args.rerun_failed, &args.file) {
         (Some(run), file) => {
-            let rerun =
-                Run::from_failures(run.clone(), None, file.clone(), (&args.selection).into());
+            let rerun = Run::from_failures(run.clone(), file.clone(), (&args.selection).into());
             args.selection.configure(rerun, file.is_some())
         }
         (None, None) if selects_nothing && args.resume.is_none() => {

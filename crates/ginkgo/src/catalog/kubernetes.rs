@@ -35,7 +35,9 @@ impl Catalog {
         if !self.is_kubernetes() || rule == DisruptiveSpecs::Allowed {
             return Ok(());
         }
-        if let Some(problem) = suite.skip.iter().find_map(|skip| self.missed_disruptive_specs(skip))
+        if self.may_have_moved_tags()
+            && let Some(problem) =
+                suite.skip.iter().find_map(|skip| self.missed_disruptive_specs(skip))
         {
             return Err(problem);
         }

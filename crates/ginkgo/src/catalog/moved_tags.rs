@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use multibeam_model::spec_text::{is_disruptive, tags};
+use multibeam_text::release::MinorRelease;
 use multibeam_text::shell::flag_with_value;
 use multibeam_text::{HintedText, count};
 
@@ -18,6 +19,12 @@ pub const MOVED_TAGS: &str = "Kubernetes v1.37 has moved the tags in the names o
 const MAX_MOVED_TAGS: usize = 3;
 
 impl Catalog {
+    /// Whether the suite is not known to be older than the new order.
+    pub(super) fn may_have_moved_tags(&self) -> bool {
+        let release = self.suite_version.as_deref().and_then(MinorRelease::parse);
+        release.is_none_or(|release| release >= MinorRelease::new(1, 37))
+    }
+
     /// The problem, if `skip` would match selected disruptive specs with their tags in other places.
     pub(super) fn missed_disruptive_specs(&self, skip: &str) -> Option<HintedText> {
         if !self.is_kubernetes() {

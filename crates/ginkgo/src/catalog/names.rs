@@ -54,7 +54,7 @@ impl NamedSelection {
         let text = |index: usize| list.specs()[index].text();
         let is_selected = |index: &usize| catalog.specs[*index].is_selected();
         let skipped = names.skipped.iter().flat_map(|name| list.resolve(name, NameSource::Tool));
-        let skipped: BTreeSet<&str> = skipped.map(text).collect();
+        let skipped: BTreeSet<&str> = skipped.filter(is_selected).map(text).collect();
         let is_left = |index: &usize| is_selected(index) && !skipped.contains(text(*index));
 
         let mut named = Vec::new();

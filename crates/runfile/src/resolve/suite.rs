@@ -15,7 +15,6 @@ use crate::mode::Mode;
 use crate::settings::args::{self, ForbiddenSetting};
 use crate::settings::run::RawRun;
 use crate::settings::suite::{RawSuite, Suite};
-
 use crate::template::{MatrixRow, Template};
 use crate::{label_filter, pattern};
 

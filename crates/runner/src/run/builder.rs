@@ -87,19 +87,14 @@ impl Run {
     /// A new run of the specs that failed in an earlier one. `name_filter` limits it to specs with this text in their
     /// names.
     pub fn failures_of(run: impl Into<String>, name_filter: Option<String>) -> Self {
-        Self::from_failures(run.into(), name_filter, None, Selection::default())
+        let flags = Selection { specs: name_filter.into_iter().collect(), ..Selection::default() };
+        Self::from_failures(run.into(), None, flags)
     }
 
     /// Like [`Self::failures_of`], but takes the new run's settings from the run file `file` or from `flags`. `run` is
     /// a run id, or the path of results from Multibeam or another tool.
-    pub fn from_failures(
-        run: String,
-        name_filter: Option<String>,
-        file: Option<PathBuf>,
-        mut flags: Selection,
-    ) -> Self {
-        let name_filters =
-            name_filter.into_iter().chain(std::mem::take(&mut flags.specs)).collect();
+    pub fn from_failures(run: String, file: Option<PathBuf>, mut flags: Selection) -> Self {
+        let name_filters = std::mem::take(&mut flags.specs);
         Self::new(RunSource::FailuresOf { run, name_filters, file, flags: Box::new(flags) })
     }
 

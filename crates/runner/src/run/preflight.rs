@@ -8,7 +8,6 @@ use multibeam_ginkgo::argv::given::{REPORT_FLAGS, take_flag_values};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_kubernetes::{ClusterAccess, Diagnosis, RunRequirements, Severity};
 use multibeam_model::run::{ClusterSpec, RunSpec};
-
 use multibeam_support::error::Error;
 use multibeam_support::notice::{Notice, Notices};
 use multibeam_worker::agent::host::missing_programs;

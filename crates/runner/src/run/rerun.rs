@@ -24,7 +24,7 @@ use multibeam_support::notice::Notices;
 use multibeam_text::{count, with_hint};
 
 use crate::setup::run_file::origin::RunOrigin;
-use crate::setup::suites::discovery::discover_catalogs;
+use crate::setup::suites::discovery::{discover_catalogs, warn_of_all_filters};
 use crate::setup::suites::selection::RerunFilters;
 
 /// The specs and problems that an earlier run left unresolved.
@@ -254,6 +254,9 @@ impl Rerun {
         // The focus is still too wide to judge.
         let whole = RunSpec { disruptive_specs: DisruptiveSpecs::Allowed, ..spec.clone() };
         let discovered = discover_catalogs(&whole, seed, RunOrigin::EarlierRun, notices).await?;
+        if self.user_filters.is_some() {
+            warn_of_all_filters(&whole, &discovered, RunOrigin::EarlierRun, notices);
+        }
         let per_target = discovered
             .iter()
             .flat_map(|(targets, suite)| targets.iter().map(move |index| (*index, suite)));

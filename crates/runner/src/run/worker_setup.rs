@@ -17,7 +17,6 @@ use multibeam_worker::agent::TargetSetup;
 use tokio::sync::Mutex;
 
 use super::certifiable::certification_gaps;
-
 use crate::setup::suites::images::{fetch_suite, needs_network_hint, suite_source};
 use crate::setup::suites::release_choice::choose_suite_release;
 use crate::setup::suites::releases::set_suite_paths;

@@ -3,7 +3,6 @@
 pub mod clusters;
 pub mod disk;
 pub mod findings;
-
 pub(crate) mod kubeconfigs;
 pub mod load;
 pub(crate) mod name_lists;

@@ -9,7 +9,6 @@ use multibeam_evidence::record::EVIDENCE_DIR;
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::argv::{SuiteOptions, exact_skip_patterns};
 use multibeam_model::round::{Round, repeat_mode};
-use multibeam_model::run::SpecNames;
 use multibeam_model::run::{RunSpec, SuiteSpec, TargetSpec};
 use multibeam_reader::RunResults;
 use multibeam_run_format::TargetJson;
@@ -116,7 +115,8 @@ pub fn focus_on_specs<'a>(
     specs: impl IntoIterator<Item = &'a str>,
 ) -> Result<(), Error> {
     take_flag_values(&mut suite.args, &["ginkgo.focus"]);
-    suite.names = SpecNames::default();
+    suite.names.parts.clear();
+    suite.names.selected.clear();
     suite.focus = exact_skip_patterns(description, specs).or_fail(ErrorKind::Input)?;
     Ok(())
 }

@@ -11,7 +11,6 @@ use multibeam_kubernetes::kubeconfig::secrets_of_current_context;
 use multibeam_model::link::{DiscoverySummary, Prepare, PrepareError};
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::secrets::{INHERITED_SECRETS, Redactor};
-
 use multibeam_text::HintedText;
 use sha2::{Digest, Sha256};
 

@@ -12,7 +12,6 @@ use multibeam_ginkgo::protocol::MessageError;
 use multibeam_kubernetes::SuiteMark;
 use multibeam_kubernetes::host::{EMPTY_KUBERC, is_user_preference_var};
 use multibeam_model::link::{StartProcess, WorkerMessage};
-
 use multibeam_model::{GroupId, ProcessId, RunId};
 use multibeam_rt::tasks::TaskGroup;
 use tokio::sync::{mpsc, watch};

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::in_cluster::with_launcher;
 use crate::nightly_runs::assert_has;
-use crate::support::generated::{GeneratedSuite, it, marked};
+use crate::support::generated::{GeneratedSuite, it, marked, ordered};
 use crate::support::lab::{Lab, shaped, target};
 use crate::support::system::System;
 
@@ -157,6 +157,36 @@ fn slow_failures_of_named_specs_are_confirmed_and_run_again() {
         suite.output(&format!("run --rerun-failed {run} {flags}"), 1);
         assert_eq!(suite.runs_of("It").len() - before, specs, "{flags}");
     }
+}
+
+#[test]
+fn slow_a_skipped_spec_stays_out_of_the_rerun_of_a_rerun() {
+    let suite = GeneratedSuite::without_test_main(&[ordered(
+        "steps",
+        &[it("first", &["fail"]), it("second", &["pass"])],
+    )]);
+    suite.scratch.write("skips.txt", "steps second\n");
+    suite.output(&format!("run {SUITE} --skip-list skips.txt"), 1);
+    let mut known = BTreeSet::new();
+    for _ in 0..2 {
+        let newest = suite.scratch.runs().into_iter().find(|run| known.insert(run.run())).unwrap();
+        let printed = suite.output(&format!("run --rerun-failed {} --skip typo", newest.run()), 1);
+        assert_has(&printed, &["the skip `typo` matches no spec"]);
+    }
+    for run in suite.scratch.runs() {
+        assert_eq!(run.target("s")["specs"]["selected"], 1);
+    }
+}
+
+#[test]
+fn a_saved_file_refers_to_its_lists() {
+    let suite = kubernetes_suite();
+    suite.scratch.write("names.txt", "[sig-node] Taints expire\n");
+    suite.output(&format!("check {SUITE} --spec-list /dev/stdin --save piped.yaml"), 3);
+    assert!(!suite.scratch.path().join("piped.yaml").exists());
+    suite.output(&format!("check {SUITE} --spec-list names.txt --save run.yaml"), 0);
+    assert_has(&suite.read("run.yaml"), &["specList:\n    - ./names.txt"]);
+    assert_has(&suite.output("list -f run.yaml", 0), &["1 of 4 selected"]);
 }
 
 #[test]

@@ -11,7 +11,6 @@ use multibeam_durations::{History, file};
 use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::run::RunSpec;
-
 use multibeam_model::{TargetId, Timestamp};
 use multibeam_reader::checksums::COMMAND_JOB_FILE;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;

@@ -131,9 +131,18 @@ pub fn warn_of_filters(
     origin: RunOrigin<'_>,
     notices: &Notices,
 ) {
-    if !run.has_user_filters() {
-        return;
+    if run.has_user_filters() {
+        warn_of_all_filters(run, suites, origin, notices);
     }
+}
+
+/// Like [`warn_of_filters`], whoever wrote the filters.
+pub(crate) fn warn_of_all_filters(
+    run: &RunSpec,
+    suites: &[(Vec<usize>, Catalog)],
+    origin: RunOrigin<'_>,
+    notices: &Notices,
+) {
     let mut warnings = Vec::new();
     for (targets, catalog) in suites {
         for warning in catalog.filter_warnings(&run.targets[targets[0]].suite) {

@@ -106,12 +106,11 @@ pub(crate) fn use_pod_images(
     run_file: &mut LoadedRunFile,
     has_explicit_image: bool,
 ) -> Result<(), Error> {
-    let mut requests = std::mem::take(&mut run_file.releases);
-    // Without a release, the pods of a cluster get the image of its own.
-    requests.retain(|request| request.release.is_some());
+    let requests = std::mem::take(&mut run_file.releases);
     let run = &mut run_file.run;
     let pods = run.pods.get_or_insert_default();
     for TargetRelease { target, release, .. } in &requests {
+        // Without a release, the pods of a cluster get the image of its own.
         let Some(release) = release else { continue };
         for cluster in &run.targets[*target].clusters {
             let name = &run.clusters[*cluster as usize].name;
@@ -123,17 +122,44 @@ pub(crate) fn use_pod_images(
             }
         }
     }
+    let defaults = PodSpec::default();
+    let names_release = requests.iter().any(|request| request.release.is_some());
     let registry =
         requests.first().and_then(|first| first.registry.clone().or_else(registry_from_env));
-    if let Some(registry) = registry
-        && !has_explicit_image
-        && pods.image == PodSpec::default().image
+    let Some(registry) = registry else { return Ok(()) };
+    if has_explicit_image
+        || pods.image != defaults.image
+        || !names_release && pods.suite != defaults.suite
     {
-        if !matches!(SuiteSource::parse(&registry)?, SuiteSource::Registry(_)) {
-            return Err(Error::input(format!("nodes cannot pull the suite from {registry}"))
-                .hint("copy it to a registry with `multibeam images mirror`, or name an image with --pod-image"));
-        }
+        return Ok(());
+    }
+    if matches!(SuiteSource::parse(&registry)?, SuiteSource::Registry(_)) {
         pods.image = format!("{registry}/conformance");
+    } else if names_release {
+        return Err(Error::input(format!("nodes cannot pull the suite from {registry}"))
+.hint("copy it to a registry with `multibeam images mirror`, or name an image with --pod-image"));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::setup::run_file::disk::PathChecks;
+    use crate::setup::run_file::load::{SourceFile, load_source};
+
+    #[test]
+    fn pods_take_the_suite_from_a_mirror_with_and_without_a_release() {
+        for suite in ["{}", "{release: v1.36.2}"] {
+            let text = format!(
+                "apiVersion: multibeam.dev/v1\nkind: Run\npods: {{}}\nimages: {{mirror: a.example/k}}\n\
+                 suite: {suite}\ntargets: [{{name: t, clusters: [{{name: c}}]}}]\n"
+            );
+            let source = SourceFile::generated("run.yaml".to_owned(), text).unwrap();
+            let mut file =
+                load_source(source, None, PathChecks::NOTHING, &Notices::default()).unwrap();
+            use_pod_images(&mut file, false).unwrap();
+            assert_eq!(file.run.pods.unwrap().image, "a.example/k/conformance", "{suite}");
+        }
+    }
 }

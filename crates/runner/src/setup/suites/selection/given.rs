@@ -126,7 +126,7 @@ impl Given {
 
     /// Whether a flag selects specs, or leaves some out.
     pub(super) fn has_filters(&self) -> bool {
-        self.chooses_specs() || !self.skip.is_empty() || !self.skip_lists.is_empty()
+        !self.patch().filter_flags().is_empty()
     }
 }
 

@@ -170,8 +170,7 @@ pub(crate) fn target_name_for_binary(path: &str) -> String {
     }
 }
 
-/// The path of a kubeconfig, for writing into a run file. It is relative if the kubeconfig is below the run file's
-/// directory.
+/// The path of a kubeconfig, for writing into a run file.
 pub(crate) fn kubeconfig_path(
     cluster: &ChosenCluster,
     run_file_path: Option<&Path>,
@@ -183,14 +182,17 @@ pub(crate) fn kubeconfig_path(
             "merge them with `kubectl config view --flatten > kubeconfig`, then use --kubeconfig kubeconfig",
         ));
     };
-    if run_file_path.is_some() {
-        require_lasting_kubeconfig(path, "--save")?;
-    }
-    let directory = run_file_path.and_then(|run_file_path| std::path::absolute(run_file_path).ok());
-    let relative =
-        directory.as_deref().and_then(Path::parent).and_then(|dir| path.strip_prefix(dir).ok());
-    Ok(match relative {
+    let Some(run_file_path) = run_file_path else { return Ok(path.to_string_lossy().into_owned()) };
+    require_lasting_kubeconfig(path, "--save")?;
+    Ok(path_for_run_file(path, run_file_path))
+}
+
+/// An absolute path as it is written into a run file: relative, if it is below that file's directory.
+pub(super) fn path_for_run_file(path: &Path, run_file_path: &Path) -> String {
+    let run_file_path = std::path::absolute(run_file_path).ok();
+    let directory = run_file_path.as_deref().and_then(Path::parent);
+    match directory.and_then(|directory| path.strip_prefix(directory).ok()) {
         Some(name) => format!("./{}", name.display()),
         None => path.to_string_lossy().into_owned(),
-    })
+    }
 }

@@ -8,7 +8,7 @@ use multibeam_model::secrets::replace_secrets;
 use multibeam_runfile::{AUTO_PROCESSES, Flag, Mode, Patch, empty_run_file};
 use multibeam_runs::secrets::{decrypt_within, encrypt_text};
 use multibeam_support::error::Error;
-use multibeam_support::files::{read_text, write_new};
+use multibeam_support::files::{read_text, resolve_regular_file, write_new};
 use multibeam_support::notice::Notices;
 use multibeam_text::join_with_and;
 use serde_json::json;
@@ -17,6 +17,7 @@ use super::flags::{PROCESSES, processes};
 use super::given::{Given, SuiteChoice};
 use super::targets::{
     ClusterEntry, TargetEntry, find_clusters, group_into_targets, note_on_differing_builds,
+    path_for_run_file,
 };
 use super::{Loading, RunFilePurpose};
 use crate::setup::run_file::load::{LoadedRunFile, SourceFile, load_patched};
@@ -74,7 +75,17 @@ pub(super) async fn load(
         choose_releases(&mut run_file, &versions.collect(), path_checks.suites, notices).await?;
     }
     if let Some(path) = save_as {
+        run_file.read_name_lists()?;
         let mut saved = given.clone();
+        for list in saved.spec_lists.iter_mut().chain(&mut saved.skip_lists) {
+            if resolve_regular_file(Path::new(list)).is_none() {
+                return Err(Error::input(format!(
+                    "--save cannot use the list {list}, because that is a pipe or a stream"
+                ))
+                .hint("later runs have to read it, so save it as a file"));
+            }
+            *list = path_for_run_file(Path::new(list), path);
+        }
         replace_secrets(&mut saved.args, &mut saved.env, |_, secret| encrypt_text(secret, notices));
         save(path, &implied.patch(&saved, &targets).to_run_file(implied.mode.is_some()))?;
         notices.info(format_args!("saved as {}", path.display()));
