@@ -9,7 +9,7 @@ mod load;
 mod node;
 mod write;
 
-pub use load::load;
+pub use load::{load, reject_control_characters};
 pub use node::{Entry, Kind, Node, Spanned};
 pub use write::write;
 

@@ -12,7 +12,7 @@ use crate::idle_waits;
 use crate::round::is_repeat_mode;
 
 /// The longest time that a run may wait for anything. It also stands for "no limit".
-pub const NO_TIME_LIMIT: Duration = Duration::from_hours(30 * 24);
+pub const NO_TIME_LIMIT: Duration = Duration::from_secs(30 * 86_400);
 
 /// The time limit for a whole suite, the same as in Kubernetes' conformance image. Ginkgo's own default is one hour,
 /// after which it reports all remaining specs as skipped.

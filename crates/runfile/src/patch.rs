@@ -255,6 +255,7 @@ fn build_node(flag: Flag, value: &Value, sink: &mut DiagnosticSink<'_>) -> Node 
     };
     let kind = match value {
         Value::String(text) => {
+            yaml::reject_control_characters(text, span, sink);
             let has_references = KEYS_WITH_REFERENCES.contains(&flag.top_level_key());
             let text = if has_references { text.replace("${", "$${") } else { text.clone() };
             Kind::Scalar { text, plain: false, verbatim: Some(0) }

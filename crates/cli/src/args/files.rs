@@ -43,7 +43,7 @@ pub struct InstallArgs {
 #[derive(Args, Debug)]
 pub struct CheckArgs {
     /// The run file, or the product file for `bundle`. Other flags override the keys of a run file.
-    #[arg(short, long, value_name = "FILE")]
+    #[arg(short, long, value_name = "FILE", conflicts_with = "save")]
     pub file: Option<PathBuf>,
     /// Check only the file itself, not the suites and kubeconfigs that it names. Use this for runs with
     /// --endpoint, where suites and kubeconfigs are on the workers' hosts.

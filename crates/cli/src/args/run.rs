@@ -22,7 +22,7 @@ const FLAKES_HEADING: &str = "Flakes and known failures";
 #[derive(Args, Debug)]
 pub struct PlanArgs {
     /// The run file. Other flags override its keys.
-    #[arg(short, long, value_name = "FILE")]
+    #[arg(short, long, value_name = "FILE", conflicts_with = "save")]
     pub file: Option<PathBuf>,
     /// Print JSON.
     #[arg(long)]
@@ -56,7 +56,7 @@ pub struct PlanArgs {
 #[derive(Args, Debug)]
 pub struct ListArgs {
     /// The run file. Other flags override its keys.
-    #[arg(short, long, value_name = "FILE")]
+    #[arg(short, long, value_name = "FILE", conflicts_with = "save")]
     pub file: Option<PathBuf>,
     /// Print JSON.
     #[arg(long)]
@@ -88,13 +88,14 @@ pub struct ListArgs {
     mut_arg("results", |results| results.help(
         "Directory for the results. Default: `results.dir` in the run file"
     )),
+    mut_arg("mode", |mode| mode.conflicts_with("rerun_failed")),
     mut_args(super::help::place_run_flag),
     disable_help_flag = true,
     arg = super::help::compact_help_flag()
 )]
 pub struct RunArgs {
     /// The run file. Other flags override its keys.
-    #[arg(short, long, value_name = "FILE")]
+    #[arg(short, long, value_name = "FILE", conflicts_with = "save")]
     pub file: Option<PathBuf>,
 
     /// Start the run and exit. It continues in the background or, with --endpoint, on the coordinator.
@@ -125,7 +126,7 @@ pub struct RunArgs {
 
     /// Start a new run with only the specs that failed in this run, or in the results at this path: an artifact, a
     /// Sonobuoy archive, a JUnit file. --spec selects among them. It cannot be used for certification.
-    #[arg(long, value_name = "RUN", conflicts_with_all = ["save", "mode"])]
+    #[arg(long, value_name = "RUN", conflicts_with = "save")]
     pub rerun_failed: Option<String>,
 
     /// Stop the run if the probe finds that a cluster is broken.

@@ -58,7 +58,7 @@ pub struct SelectionArgs {
     pub skip_list: Vec<PathBuf>,
 
     /// Run the specs that this mode selects. The run file must not select specs itself.
-    #[arg(long, value_enum, value_name = "NAME", conflicts_with_all = ["focus", "skip", "spec", "spec_list", "skip_list"])]
+    #[arg(long, value_enum, value_name = "NAME", conflicts_with_all = ["focus", "skip"])]
     pub mode: Option<ModeArg>,
 
     /// Ginkgo's random seed (0 to 2147483647). Default: `seed` in the run file, or else a random one for a run.
@@ -105,7 +105,7 @@ pub struct SelectionArgs {
     pub processes: Option<u32>,
 
     /// Save these settings as a run file.
-    #[arg(long, value_name = "FILE", conflicts_with = "file")]
+    #[arg(long, value_name = "FILE")]
     pub save: Option<PathBuf>,
 }
 

@@ -160,11 +160,7 @@ impl Loader<'_, '_, '_> {
             self.sink.error(Code::TooLarge, span, message, None);
             return Err(Stop);
         }
-        if let Some(bad) = text.chars().find(|c| c.is_control() && !matches!(c, '\n' | '\t')) {
-            let message = format!("control character U+{:04X} in a string", u32::from(bad));
-            let hint = "remove it; paths, names, and patterns cannot contain it".to_owned();
-            self.sink.error(Code::BadValue, span, message, Some(hint));
-        }
+        reject_control_characters(&text, span, self.sink);
         let plain = style == ScalarStyle::Plain;
         let verbatim = self.verbatim_offset(&text, style, span);
         Ok(Node {
@@ -327,4 +323,13 @@ fn node_count_and_depth(node: &Node) -> (usize, usize) {
 /// How many nodes a string counts as towards [`MAX_NODES`]. Long strings count as several.
 fn weight(text: &str) -> usize {
     1 + text.len() / STRING_BYTES_PER_NODE
+}
+
+/// Reports a string that has a control character other than a line break or a tab.
+pub fn reject_control_characters(text: &str, span: Span, sink: &mut DiagnosticSink<'_>) {
+    if let Some(bad) = text.chars().find(|c| c.is_control() && !matches!(c, '\n' | '\t')) {
+        let message = format!("control character U+{:04X} in a string", u32::from(bad));
+        let hint = "remove it; paths, names, and patterns cannot contain it".to_owned();
+        sink.error(Code::BadValue, span, message, Some(hint));
+    }
 }

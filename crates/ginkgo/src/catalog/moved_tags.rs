@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use multibeam_model::spec_text::{is_disruptive, tags};
 use multibeam_text::release::MinorRelease;
-use multibeam_text::shell::flag_with_value;
 use multibeam_text::{HintedText, count};
 
 use super::{Catalog, Spec};
@@ -58,8 +57,8 @@ impl Catalog {
                         count(missed, "selected [Disruptive] spec")
                     ),
                     format!(
-                        "add {}; to run such specs, remove the skip",
-                        flag_with_value("--skip", &patterns.join("|"))
+                        "add --skip '{}'; to run such specs, remove the skip",
+                        patterns.join("|").replace('\'', r"\x27")
                     ),
                 ));
             }

@@ -37,7 +37,7 @@ pub(crate) static LIMITS: Object = Object {
             "lease",
             Ty::Duration { min: HumanDuration::from_secs(10), max: HOUR },
             "How long an unresponsive worker keeps its specs.",
-        ).with_default(|| Limits::default().lease.to_string()),
+        ).with_default(|| format!("{}s", Limits::default().lease.0.as_secs())),
         optional(
             "heartbeat",
             Ty::Duration { min: SECOND, max: HOUR },

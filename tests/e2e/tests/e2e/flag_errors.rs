@@ -29,7 +29,10 @@ fn slow_a_mistake_in_a_flag_names_that_flag() {
         ("--name a/../b", "error: --name: "),
         ("--label 'A B=c'", "error: --label: "),
         ("--env KUBECONFIG=x", "error: --env: "),
-        ("-- --ginkgo.parallel.total=3", "error: --ginkgo.parallel.total is not allowed"),
+        (
+            "-- --ginkgo.parallel.total=3",
+            "error: the suite's arguments: --ginkgo.parallel.total is not allowed",
+        ),
         ("-- --no-such-flag", "error: target s: "),
     ] {
         for command in ["run", "list"] {

@@ -248,8 +248,11 @@ fn flags_override_a_run_file() {
     let listed = run(&format!("list,{flags}")).expect(0).stdout;
     assert!(listed.contains("works 3") && !listed.contains("works 2"), "{listed}");
     for (flags, expected) in [
-        ("certified.yaml,--skip,a", "takes no --skip a"),
-        ("certified.yaml,--,--ginkgo.label-filter=a", "takes no --label-filter a"),
+        ("certified.yaml,--skip,a", "--skip a: the run file is certified"),
+        (
+            "certified.yaml,--,--ginkgo.label-filter=a",
+            "--label-filter a: the run file is certified",
+        ),
         ("certified.yaml,--,--ginkgo.skip-file=a", "skip-file is not allowed"),
         ("run.yaml,--skip,a|", "matches every spec"),
         ("run.yaml,--env,KUBECONFIG=k", "KUBECONFIG is not allowed"),

@@ -50,11 +50,13 @@ fn slow_builds_of_one_release_share_the_specs_only_if_a_run_file_says_so() {
 #[test]
 fn a_version_without_a_suite_gets_the_newest_patch_of_the_release_that_it_serves() {
     let tags = ["v1.32.9", "v1.32.13", "v1.32.14-rc.0", "v1.33.0", "v1.33.3"];
-    let images = tags.map(|tag| {
+    let digest = |index: usize| index.to_string().repeat(64);
+    let images = tags.iter().enumerate().map(|(index, tag)| {
         json!({"mediaType": "application/vnd.oci.image.manifest.v1+json", "size": 2,
-            "digest": format!("sha256:{}", "0".repeat(64)),
+            "digest": format!("sha256:{}", digest(index)),
             "annotations": {"org.opencontainers.image.ref.name": format!("localhost:1/conformance:{tag}")}})
     });
+    let images: Vec<_> = images.collect();
     for (version, emulated, release, note) in [
         ("v1.32.100-akslts", "32", "v1.32.13", Some("the newest patch of its release")),
         ("v1.33.3-gke.1000", "32", "v1.32.13", Some("emulates v1.32")),
@@ -72,12 +74,9 @@ fn a_version_without_a_suite_gets_the_newest_patch_of_the_release_that_it_serves
             .write("index.json", &json!({"schemaVersion": 2, "manifests": images}).to_string());
         let flags = kubeconfig_flags(std::slice::from_ref(&cluster));
         // The images have no content.
-        let output =
-            suite.start(&format!("run --mode quick --registry ./ --save saved.yaml{flags}")).wait();
-        assert!(
-            suite.read("saved.yaml").contains(&format!("{{release: {release}}}")),
-            "{output:?}"
-        );
+        let output = suite.start(&format!("run --mode quick --registry ./{flags}")).wait();
+        let digest = digest(tags.iter().position(|tag| *tag == release).unwrap());
+        assert!(output.stderr.contains(&digest), "{output:?}");
         assert_eq!(
             output.stderr.contains("so it gets") || output.stderr.contains("gets that of"),
             note.is_some()

@@ -78,10 +78,13 @@ fn slow_a_name_that_selects_nothing_is_an_error_in_every_command() {
         ("--skip-list missing.txt", "cannot read"),
         ("--focus '[sig-node] Taints expire [Conformance]'", "use --spec"),
         ("--focus 'are listed (by pages)'", "use --spec"),
-        (r"--focus '\[Serial\].*\[Conformance\]'", "v1.37 has moved"),
     ] {
         assert_has(&suite.output(&format!("run {SUITE} {flags}"), 3), &[expected]);
     }
+    let shaped = suites::shaped(suites::KUBERNETES);
+    let other_order =
+        format!(r"list --suite {} --focus '\[Conformance\].*\[Serial\]'", shaped.display());
+    assert_has(&suite.output(&other_order, 3), &["no spec selected", "v1.37 has moved"]);
     suite.run_file(|file| {
         file.set(&["certified"], true)
             .set(&["suite", "focus"], json!(["Conformance"]))

@@ -71,6 +71,7 @@ impl Sources {
         let expression = expression.split(" as ").next().unwrap();
         for (call, unit) in [
             ("Duration::from_secs(", 1_000_000_000),
+            ("HumanDuration::from_secs(", 1_000_000_000),
             ("Duration::from_millis(", 1_000_000),
             ("(", 1),
         ] {

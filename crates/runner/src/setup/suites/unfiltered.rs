@@ -39,6 +39,8 @@ pub async fn reject_unfiltered_targets(
         let has_names_or_skips = !target.suite.names.is_empty() || !target.suite.skip.is_empty();
         let is_published = match (&run.pods, release) {
             (Some(pods), _) => pods.suite == PodSpec::default().suite,
+            // Workers of services may have any suite.
+            (None, Some(release)) if release.release.is_none() && !reads_suites => false,
             (None, Some(release)) => {
                 matches!(suite_source(release.registry.as_deref())?, SuiteSource::Registry(_))
             }

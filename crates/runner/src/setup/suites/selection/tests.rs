@@ -125,7 +125,9 @@ proptest! {
         let patch = Implied::default().patch(&given, &group_into_targets(&given, &clusters));
         let direct = multibeam_runfile::read("flags", empty_run_file().as_bytes(), None, &patch);
         let saved = multibeam_runfile::read("saved", patch.to_run_file(false).as_bytes(), None, &Default::default());
-        for read in [direct, saved] {
+        let has_control_character = text.contains(|c: char| c.is_control() && !"\n\t".contains(c));
+for read in [direct, saved] {
+if has_control_character { prop_assert!(read.found.to_string().contains("control character")); continue; }
             let target = &read.run.unwrap_or_else(|| panic!("{}", read.found)).targets[0];
             prop_assert_eq!(&target.suite.env["A"], &text);
             prop_assert_eq!(&target.suite.spec[0], &text);
