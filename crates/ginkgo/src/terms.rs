@@ -3,6 +3,8 @@
 
 use regex::Regex;
 
+use crate::argv::quote_meta;
+
 /// The top-level alternatives of a pattern. A pattern with flags such as `(?i)` is not split, because flags apply
 /// across a `|`.
 pub fn split_alternatives(pattern: &str) -> Vec<&str> {
@@ -62,6 +64,42 @@ pub fn is_pasted_name(pattern: &str) -> bool {
         && pattern.contains(['[', '(', '+', '*', '?', '$', '^'])
 }
 
+/// Rewrites the ways of quoting that only Go has: `\Q…\E`, and a `[` in a class.
+pub fn with_common_quoting(pattern: &str) -> String {
+    let mut out = String::new();
+    let mut rest = pattern;
+    let mut is_in_class = false;
+    while let Some(first) = rest.chars().next() {
+        if let Some(quoted) = rest.strip_prefix(r"\Q") {
+            let (text, after) = quoted.split_once(r"\E").unwrap_or((quoted, ""));
+            out.push_str(&quote_meta(text));
+            rest = after;
+            continue;
+        }
+        let mut length = first.len_utf8();
+        match first {
+            '\\' => length += rest[1..].chars().next().map_or(0, char::len_utf8),
+            '[' if !is_in_class => {
+                is_in_class = true;
+                // A `]` at the beginning is a member.
+                length = ["[^]", "[]"]
+                    .into_iter()
+                    .find(|start| rest.starts_with(start))
+                    .map_or(1, str::len);
+            }
+            '[' => match rest.find(":]") {
+                Some(end) if rest.starts_with("[:") => length = end + 2,
+                _ => out.push('\\'),
+            },
+            ']' => is_in_class = false,
+            _ => {}
+        }
+        out.push_str(&rest[..length]);
+        rest = &rest[length..];
+    }
+    out
+}
+
 fn sets_flags(group: &str) -> bool {
     let rest =
         group.strip_prefix("(?").map(|rest| rest.trim_start_matches(['i', 'm', 's', 'U', '-']));
@@ -105,6 +143,17 @@ mod tests {
             ("", &[""]),
         ] {
             assert_eq!(split_alternatives(pattern), expected, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn quoting_that_only_go_has_is_rewritten() {
+        for (go, common) in [
+            (r"a\Q[b]|c\E|\Q.", r"a\[b\]\|c|\."),
+            ("[[]a[]]", r"[\[]a[]]"),
+            (r"\\Q[^][][[:alpha:]ü]\", r"\\Q[^]\[][[:alpha:]ü]\"),
+        ] {
+            assert_eq!(with_common_quoting(go), common);
         }
     }
 

@@ -178,7 +178,7 @@ impl SpecList {
             let other = trigrams(text);
             let shared = name.iter().filter(|trigram| other.binary_search(trigram).is_ok()).count();
             // A part of a name is close to a long text that has it, so the length of the text only breaks ties.
-            if shared > 0 && shared * 2 >= name.len() {
+            if shared > 0 && (shared * 2 >= name.len() || shared == other.len()) {
                 scored.push((name.len() - shared, other.len(), text.as_str()));
             }
         }

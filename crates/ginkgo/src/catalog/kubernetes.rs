@@ -7,7 +7,7 @@ use multibeam_model::run::{DisruptiveSpecs, SuiteSpec};
 use multibeam_model::spec_text::is_disruptive;
 use multibeam_text::{HintedText, count};
 
-use super::{Catalog, Placement, SpecIndex};
+use super::{Catalog, Placement, Spec, SpecIndex};
 use crate::argv::given::take_switch;
 
 /// The suite description of Kubernetes' e2e suite and its forks.
@@ -41,6 +41,9 @@ impl Catalog {
         {
             return Err(problem);
         }
+        if let Some(problem) = self.missed_disruptive_name(&suite.names.skipped) {
+            return Err(problem);
+        }
         let Some(objection) = rule.objection(suite) else { return Ok(()) };
         let disruptive = self.specs.iter().filter(|spec| {
             let has_label = |label: &str| spec.labels.iter().any(|own| own == label);
@@ -56,6 +59,13 @@ impl Catalog {
                 count(specs, "[Disruptive] spec")
             ))),
         }
+    }
+
+    pub(super) fn selected_disruptive_specs(&self) -> Vec<&Spec> {
+        self.specs
+            .iter()
+            .filter(|spec| spec.is_selected() && is_disruptive(&spec.match_text()))
+            .collect()
     }
 
     /// The strictest concurrency limit among the selected specs of `group`. A group's specs are scheduled together.

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_model::spec_text::{is_disruptive, tags};
+use multibeam_model::spec_text::tags;
 use multibeam_text::release::MinorRelease;
 use multibeam_text::{HintedText, count};
 
 use super::{Catalog, Spec};
 use crate::argv::quote_meta;
-use crate::terms::{SpecPatternMatcher, split_alternatives};
+use crate::terms::{SpecPatternMatcher, split_alternatives, with_common_quoting};
 
 /// Why a pattern with tags may match in one release of Kubernetes, and not in another.
 pub const MOVED_TAGS: &str = "Kubernetes v1.37 has moved the tags in the names of specs";
@@ -29,10 +29,9 @@ impl Catalog {
         if !self.is_kubernetes() {
             return None;
         }
-        let selected = self.specs.iter().filter(|spec| spec.is_selected());
-        let disruptive: Vec<&Spec> =
-            selected.filter(|spec| is_disruptive(&spec.match_text())).collect();
-        for term in split_alternatives(skip) {
+        let disruptive = self.selected_disruptive_specs();
+        let skip = with_common_quoting(skip);
+        for term in split_alternatives(&skip) {
             let Some(matcher) = SpecPatternMatcher::new(term, &self.suite_description) else {
                 continue;
             };
@@ -68,7 +67,9 @@ impl Catalog {
 
     /// Rewrites `term` so that it matches `text`, whose `moved` tags are elsewhere.
     fn pattern_for_order_of(&self, text: &str, term: &str, moved: &[String]) -> String {
-        let mut words = term.trim_end_matches('$').to_owned();
+        let spaces = [r"\s*", r"\s+", r"\s"].into_iter();
+        let mut words = spaces
+            .fold(term.trim_end_matches('$').to_owned(), |term, space| term.replace(space, " "));
         for tag in moved {
             let bare = tag.trim_matches(['[', ']']);
             words = words.replace(&quote_meta(tag), "").replace(&quote_meta(bare), "");
@@ -92,7 +93,7 @@ fn mentioned_tags(term: &str, text: &str) -> Vec<String> {
         let name = tag.split_once(':').map_or(tag, |(name, _)| name);
         let bracketed = format!("[{tag}]");
         let is_variant = tag.contains(": ");
-        if term.contains(name)
+        if term.to_lowercase().contains(&name.to_lowercase())
             && !tag.starts_with("sig-")
             && !is_variant
             && !mentioned.contains(&bracketed)

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::spec_id::NameSource;
+use multibeam_model::spec_text::lowercase_without_tags;
 use multibeam_text::{HintedText, count};
 
 use super::names::{describe_unknown_names, quote};
 use super::{Catalog, MOVED_TAGS};
-use crate::terms::{SpecPatternMatcher, is_pasted_name, split_alternatives};
+use crate::terms::{SpecPatternMatcher, is_pasted_name, split_alternatives, with_common_quoting};
 
 impl Catalog {
     /// Warnings about the filters of `suite`, from which this catalog was made.
@@ -18,7 +19,8 @@ impl Catalog {
             return warnings;
         }
         let list = self.spec_list();
-        let terms = suite.skip.iter().flat_map(|skip| split_alternatives(skip));
+        let skips: Vec<String> = suite.skip.iter().map(|skip| with_common_quoting(skip)).collect();
+        let terms = skips.iter().flat_map(|skip| split_alternatives(skip));
         for term in terms.collect::<BTreeSet<_>>() {
             let Some(matcher) = SpecPatternMatcher::new(term, &self.suite_description) else {
                 continue;
@@ -58,6 +60,32 @@ impl Catalog {
             )));
         }
         warnings
+    }
+
+    /// The problem, if one of the `skipped` names is that of a selected disruptive spec with other text around it.
+    pub(super) fn missed_disruptive_name(&self, skipped: &[String]) -> Option<HintedText> {
+        let disruptive = self.selected_disruptive_specs();
+        if skipped.is_empty() || disruptive.is_empty() {
+            return None;
+        }
+        let list = self.spec_list();
+        let mut unknown =
+            skipped.iter().filter(|name| list.resolve(name, NameSource::Tool).is_empty());
+        let texts: Vec<String> = disruptive.into_iter().map(|spec| spec.match_text()).collect();
+        let untagged: Vec<String> = texts.iter().map(|text| lowercase_without_tags(text)).collect();
+        unknown.find_map(|name| {
+            let line = lowercase_without_tags(name);
+            let position =
+                untagged.iter().position(|text| !text.is_empty() && line.contains(text))?;
+            Some(HintedText::new(
+                format!(
+                    "the line {} of the list of skips does not leave out the [Disruptive] spec {}",
+                    quote(name),
+                    quote(&texts[position])
+                ),
+                "write only the name into the line; to run the spec, remove the line",
+            ))
+        })
     }
 
     fn hint_for_unmatched(&self, term: &str) -> Option<String> {

@@ -38,6 +38,8 @@ pub(super) struct Rerun {
     problems: Vec<Problem>,
     /// The failed specs that `--spec` or a filter leaves out.
     left_out: BTreeSet<String>,
+    /// Whether a failed spec is found in its suite, and selected.
+    has_selected_failure: bool,
     /// The user's `--spec`.
     name_filters: Vec<String>,
     /// The user's other filters, if there are any.
@@ -171,7 +173,15 @@ impl Rerun {
         spec.certified = false;
         spec.mode = None;
         spec.rerun_of = Some(run.clone());
-        Ok(Self { run, targets, problems, left_out: BTreeSet::new(), name_filters, user_filters })
+        Ok(Self {
+            run,
+            targets,
+            problems,
+            left_out: BTreeSet::new(),
+            has_selected_failure: false,
+            name_filters,
+            user_filters,
+        })
     }
 
     /// Sets each target's focus to the specs to rerun. Returns the specs for which the rerun must have results.
@@ -203,7 +213,9 @@ impl Rerun {
             self.select_by_names(spec, notices)?
         };
         spec.targets.retain(|target| !target.suite.focus.is_empty());
-        if spec.targets.is_empty() {
+        // Specs without a result prove nothing about the failures.
+        let skips_all_failures = self.user_filters.is_some() && !self.has_selected_failure;
+        if spec.targets.is_empty() || skips_all_failures {
             return Err(
                 if self.problems.iter().any(|problem| problem.kind == ProblemKind::RerunSpecMissing)
                 {
@@ -310,6 +322,7 @@ impl Rerun {
             let has_selection =
                 |selection| specs.iter().any(|index| suite.specs[*index].selection == selection);
             if has_selection(Selection::Selected) {
+                self.has_selected_failure |= to_rerun.failed.contains(name);
                 indexes.extend(specs);
             } else if self.user_filters.is_some() && has_selection(Selection::Skipped) {
                 filtered_out.push(name.as_str());

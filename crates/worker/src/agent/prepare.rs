@@ -74,7 +74,7 @@ pub(super) async fn prepare_target(
 pub struct UnusableSuite {
     /// A message for the user that describes the problem and how to fix it.
     pub message: HintedText,
-    /// Whether its filters select no spec.
+    /// Whether its filters, or one of its names, select no spec.
     pub selects_nothing: bool,
 }
 

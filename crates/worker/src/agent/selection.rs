@@ -29,7 +29,7 @@ pub(super) async fn discover_named(
     request: &DiscoverOptions,
     caller: Caller,
 ) -> Result<(Discovery, SuiteOptions), UnusableSuite> {
-    let refusal = |message| UnusableSuite { message, selects_nothing: false };
+    let refusal = |message| UnusableSuite { message, selects_nothing: true };
     let mut request = request.clone();
     request.options = NamedSelection::listing_options(&request.options, &suite.names);
     let listed = discover(guard, suite, &request, caller).await?;

@@ -98,7 +98,7 @@ fn slow_a_name_that_selects_nothing_is_an_error_in_every_command() {
 }
 
 #[test]
-fn a_skip_that_misses_a_disruptive_spec_because_tags_have_moved_is_refused() {
+fn slow_a_skip_that_misses_a_disruptive_spec_because_tags_have_moved_is_refused() {
     let suite = kubernetes_suite();
     let flags = |skip: &str| format!(r"{SUITE} --focus '\[Conformance\]' --skip '{skip}'");
     let old = flags(r"\[Disruptive\].*\[Conformance\]");
@@ -116,6 +116,14 @@ fn a_skip_that_misses_a_disruptive_spec_because_tags_have_moved_is_refused() {
         assert_has(&suite.output(&format!("run {}", flags(skip)), 3), &[&format!("'{working}'")]);
         assert_eq!(listed(&suite, &format!("--skip '{skip}' --skip '{working}'")).len(), 3);
     }
+    for skip in
+        [r"\Qpods [Disruptive] [Conformance]\E", "pods [[]Disruptive[]]", r"(?i)\[serial\] evict"]
+    {
+        assert_has(&suite.output(&format!("plan {}", flags(skip)), 3), &["v1.37 has moved"]);
+    }
+    suite.scratch.write("skips.txt", "[sig-node] Taints evict pods [Disruptive] # breaks\n");
+    let printed = suite.output(&format!("plan {SUITE} --skip-list skips.txt"), 3);
+    assert_has(&printed, &["write only the name"]);
     // No order of tags would make these match.
     for skip in [r"\[sig-node\] evict", r"\[Slow\].*\[Disruptive\]", r"listed.*\[Disruptive\]"] {
         assert_has(&suite.output(&format!("plan {}", flags(skip)), 0), &["matches no spec"]);
@@ -179,6 +187,18 @@ fn slow_a_skipped_spec_stays_out_of_the_rerun_of_a_rerun() {
     for run in suite.scratch.runs() {
         assert_eq!(run.target("s")["specs"]["selected"], 1);
     }
+}
+
+#[test]
+fn slow_a_rerun_that_skips_every_failed_spec_is_refused() {
+    let suite = GeneratedSuite::without_test_main(&[ordered(
+        "steps",
+        &[it("first", &["fail"]), it("second", &["pass"])],
+    )]);
+    suite.scratch.write("skips.txt", "steps first\n");
+    suite.output(&format!("run {SUITE}"), 1);
+    let rerun = format!("run --rerun-failed {} --skip-list skips.txt", suite.results().run());
+    assert_has(&suite.output(&rerun, 3), &["none of the failed specs"]);
 }
 
 #[test]
