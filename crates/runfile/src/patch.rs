@@ -6,8 +6,9 @@ use multibeam_document::yaml::{self, Entry, Kind, Node, Span, Spanned};
 use multibeam_text::shell::flag_with_value;
 use serde_json::Value;
 
+use crate::RUN_FILE_FORMAT;
+use crate::settings::run::{API_VERSION, KIND};
 use crate::settings::{RUN_SCHEMA, plugins};
-use crate::{API_VERSION, KIND, RUN_FILE_FORMAT};
 
 /// The keys that select specs.
 const FILTER_KEYS: [&str; 6] = [

@@ -40,10 +40,14 @@ impl Catalog {
             for spec in &disruptive {
                 let text = spec.match_text();
                 let moved = mentioned_tags(term, &text);
-                if !moved.is_empty()
-                    && !matcher.matches(&text)
-                    && matches_in_some_order(&matcher, &mut pieces_without(spec, &moved), &moved)
-                {
+                if moved.is_empty() || matcher.matches(&text) {
+                    continue;
+                }
+                // The other tags may have stood where they are now, or far away.
+                let matches_without = |removed: &[String]| {
+                    matches_in_some_order(&matcher, &mut pieces_without(spec, removed), &moved)
+                };
+                if matches_without(&moved) || matches_without(&movable_tags(&text)) {
                     missed += 1;
                     patterns.insert(self.pattern_for_order_of(&text, term, &moved));
                 }
@@ -86,30 +90,34 @@ impl Catalog {
     }
 }
 
-/// The tags of `text` whose names occur in `term`, in their order and with brackets. The tags of SIGs have not moved.
-fn mentioned_tags(term: &str, text: &str) -> Vec<String> {
-    let mut mentioned = Vec::new();
-    for tag in tags(text) {
-        let name = tag.split_once(':').map_or(tag, |(name, _)| name);
+/// The tags of `text`, in their order and with brackets. Those of SIGs and of variants, such as `[Driver: nfs]`, have not
+/// moved.
+fn movable_tags(text: &str) -> Vec<String> {
+    let mut movable = Vec::new();
+    for tag in tags(text).filter(|tag| !tag.starts_with("sig-") && !tag.contains(": ")) {
         let bracketed = format!("[{tag}]");
-        let is_variant = tag.contains(": ");
-        if term.to_lowercase().contains(&name.to_lowercase())
-            && !tag.starts_with("sig-")
-            && !is_variant
-            && !mentioned.contains(&bracketed)
-        {
-            mentioned.push(bracketed);
+        if !movable.contains(&bracketed) {
+            movable.push(bracketed);
         }
     }
-    mentioned.truncate(MAX_MOVED_TAGS);
-    mentioned
+    movable
 }
 
-/// The parts of a spec's name between which a tag may stand, without the `moved` tags.
-fn pieces_without(spec: &Spec, moved: &[String]) -> Vec<String> {
+/// The movable tags of `text` whose names occur in `term`.
+fn mentioned_tags(term: &str, text: &str) -> Vec<String> {
+    let term = term.to_lowercase();
+    let is_mentioned = |tag: &String| {
+        let name = tag.trim_matches(['[', ']']).split(':').next().unwrap_or_default();
+        term.contains(&name.to_lowercase())
+    };
+    movable_tags(text).into_iter().filter(is_mentioned).take(MAX_MOVED_TAGS).collect()
+}
+
+/// The parts of a spec's name between which a tag may stand, without the `removed` tags.
+fn pieces_without(spec: &Spec, removed: &[String]) -> Vec<String> {
     let mut pieces = Vec::new();
     for text in spec.containers.iter().chain([&spec.leaf]) {
-        let text = moved.iter().fold(text.clone(), |text, tag| text.replace(tag, ""));
+        let text = removed.iter().fold(text.clone(), |text, tag| text.replace(tag, ""));
         let parts = text.replace(" [", "\n[").replace("] ", "]\n");
         pieces.extend(
             parts.lines().map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned),

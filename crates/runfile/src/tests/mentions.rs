@@ -2,7 +2,8 @@
 //! file has errors.
 
 use crate::mention::{MentionedResource, ResourceMention};
-use crate::{Patch, read};
+use crate::patch::Patch;
+use crate::read;
 
 const TEXT: &str = "apiVersion: multibeam.dev/v1
 kind: Run
