@@ -140,8 +140,8 @@ impl SpecList {
         }
     }
 
-    /// The positions of the specs that a name refers to. Tries an exact match, then a match with reordered tags,
-    /// then a partial match (only for users), and finally a match across releases. The first step that finds any spec
+    /// The positions of the specs that a name refers to. Tries an exact match, then a match with reordered tags, and
+    /// finally a partial match (for users) or a match across releases (for tools). The first step that finds any spec
     /// decides.
     pub fn resolve(&self, query: &str, source: NameSource) -> Vec<usize> {
         let name = collapse_white_space(query);
@@ -153,9 +153,7 @@ impl SpecList {
             self.match_exact(&name, source).or_else(|| self.match_exact(without_markers, source));
         let matches = matches.or_else(|| self.match_reordered_tags(without_markers)).or_else(
             || match source {
-                NameSource::User => self
-                    .match_partial(without_markers)
-                    .or_else(|| self.match_other_release(without_markers)),
+                NameSource::User => self.match_partial(without_markers),
                 NameSource::Tool => self.match_other_release(without_markers),
             },
         );

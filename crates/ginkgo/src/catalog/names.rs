@@ -63,7 +63,11 @@ impl NamedSelection {
         for (name, source) in
             parts.chain(names.selected.iter().map(|name| (name, NameSource::Tool)))
         {
-            let specs = list.resolve(name, source);
+            let mut specs = list.resolve(name, source);
+            if specs.is_empty() && source == NameSource::User {
+                // It may be a whole name of another release.
+                specs = list.resolve(name, NameSource::Tool);
+            }
             if specs.is_empty() {
                 unknown.push(name.as_str());
             } else if source == NameSource::User && !specs.iter().any(is_left) {

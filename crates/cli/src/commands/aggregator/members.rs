@@ -37,7 +37,9 @@ pub(super) async fn list(
     } else if let Some(services) = known_services {
         print_text(&services_text(services))?;
     }
-    services.transpose()?;
+    if let Some(result) = services {
+        result?;
+    }
     if has_leader || allow_stale { Ok(Exit::SUCCESS) } else { Err(no_leader_error().into()) }
 }
 
