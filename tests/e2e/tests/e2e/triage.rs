@@ -199,7 +199,7 @@ fn slow_a_repeated_run_gives_rates_and_stays_out_of_histories() {
     let (_, again) = new_run(&scratch, &format!("run --rerun-failed {}", run.run()), 1);
     assert_eq!(again.summary()["targets"].as_array().unwrap().len(), 1);
     assert_eq!(again.target("t")["specs"]["selected"], 2);
-    assert_contains(&output(&scratch, "run -f run.yaml --repeat 257", 3), "256 rounds");
+    assert_contains(&output(&scratch, "run -f run.yaml --repeat 257", 3), "between 2 and 256");
     assert_contains(&output(&scratch, "run -f run.yaml --repeat 2 --shard 1/2", 3), "shards");
 }
 
