@@ -2,6 +2,7 @@
 
 use multibeam_document::bounds::{MAX_ENTRIES, MAX_STRING_BYTES};
 use multibeam_document::diagnostic::{Code, DiagnosticSink};
+use multibeam_document::table::Ty;
 use multibeam_document::yaml::{self, Entry, Kind, Node, Span, Spanned};
 use multibeam_text::shell::flag_with_value;
 use serde_json::Value;
@@ -127,11 +128,7 @@ impl Patch {
         let mut sink = DiagnosticSink::new("", &text);
         let mut root = yaml::load(&RUN_FILE_FORMAT, &text, &mut sink).expect("two keys are YAML");
         self.apply(&mut root, has_mode, &mut sink);
-        if let Kind::Map(entries) = &mut root.kind {
-            entries.sort_by_key(|entry| {
-                RUN_SCHEMA.fields.iter().position(|field| field.key == entry.key.value)
-            });
-        }
+        sort_keys(&mut root, &Ty::Object(&RUN_SCHEMA));
         yaml::write(&root)
     }
 
@@ -150,6 +147,28 @@ impl Patch {
 impl std::fmt::Debug for Patch {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.0.iter().map(|edit| edit.flag.name)).finish()
+    }
+}
+
+/// Puts all keys into the order of the schema.
+fn sort_keys(node: &mut Node, ty: &Ty) {
+    match (&mut node.kind, ty) {
+        (Kind::List(items), Ty::List { item: ty, .. }) => {
+            for item in items {
+                sort_keys(item, ty);
+            }
+        }
+        (Kind::Map(entries), Ty::Object(object)) => {
+            let position =
+                |entry: &Entry| object.fields.iter().position(|field| field.key == entry.key.value);
+            entries.sort_by_key(position);
+            for entry in entries {
+                if let Some(position) = position(entry) {
+                    sort_keys(&mut entry.value, &object.fields[position].ty);
+                }
+            }
+        }
+        _ => {}
     }
 }
 

@@ -84,6 +84,10 @@ fn a_saved_mode_means_the_same_without_the_flag() {
         let implied = Implied { mode: Some(mode), ..Implied::default() };
         let targets = group_into_targets(&Given::default(), &[cluster("a")]);
         let text = implied.patch(&Given::default(), &targets).to_run_file(true);
+        assert!(
+            text.ends_with("  - name: a\n    clusters:\n      - name: a\n        kubeconfig: a\n"),
+            "{text}"
+        );
         let [with, without] = [Some(mode), None].map(|mode| {
             multibeam_runfile::parse_bytes("saved", text.as_bytes(), mode).unwrap().run
         });
